@@ -216,7 +216,9 @@ enum warning {
     WARN_OF_SCHEMA,      /* a `schema` that is none is dropped with its envelope */
     WARN_OF_DELETED,     /* a boolean __deleted deletes nothing */
     WARN_OF_MIXED,       /* the mapping gives one column to fields of different records */
+    WARNING_KINDS,
 };
+_Static_assert(WARNING_KINDS <= 32, "each warning is a bit of an unsigned");
 
 static inline bool was_warned(unsigned warned, enum warning warning)
 {
