@@ -86,6 +86,10 @@ static bool appending_fill_field(struct appending *appending, struct cell *cell,
     } else if (fit != FIT_EXACT) {
         appending_need_raw(appending, column->name, "the column can't keep a value as it is",
                            &column->warned);
+    } else if (cell->kind == CELL_BOOLEAN && builder->def->dialect->is_ledger &&
+               field.type == NULL && !appending->may_exclude) {
+        /* A query finds it, so there is no warning. But a reader can't tell true from 1. */
+        appending_need_raw(appending, column->name, "SQLite has no booleans", NULL);
     }
     if (fit == FIT_NONE) {
         cell->kind = column->is_required ? CELL_DEFAULT : CELL_NULL;

@@ -90,8 +90,7 @@ class Line:
             if row["kafka_raw"] is not None:
                 assert self.bytes_of(row["kafka_raw"]) == value
             elif fields := sorted((name, self.field_of(cell)) for name, cell in row.items() if name not in PARTS and cell is not None):
-                assert fields == [(name, ("number", int(field)) if isinstance(field, bool) and not self.database else field)
-                                  for name, field in parse(value.decode())[1] if field is not None]
+                assert fields == [(name, field) for name, field in parse(value.decode())[1] if field is not None]
             else:
                 assert value is None
         return [row["kafka_raw"] is not None for row in rows]
@@ -152,6 +151,7 @@ def test_random_records_are_read_back_after_kills(line):
                  ONCESINK_FAILPOINT=f"{draw.choice(places)}:kill@{draw.randint(1, 3)}")
     line.run("--append")
     needs_raw = line.read_back()
+    print(f"{needs_raw.count(True)} of {len(needs_raw)} rows need kafka_raw")
     assert needs_raw.count(False) > len(needs_raw) / 5
 
 
@@ -161,7 +161,7 @@ def test_usual_records_need_only_their_columns(line):
     assert "warning: t" not in line.run("--append", "-Xbatch.max.records=1")
     line.send((None, b'{"price":1e999999}'))
     assert "price: the column can't keep a value as it is" in line.run("--append")
-    assert line.read_back() == [False, False, False, True]
+    assert line.read_back() == [False, False, not line.database, True]
 
 
 def test_a_record_may_be_wider_than_a_row(line):
