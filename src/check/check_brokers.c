@@ -446,18 +446,36 @@ static void say_untested(struct check *check, bool sends_rows)
     }
 }
 
+bool check_open(struct check *check, struct config *config, bool sends_rows, FILE *out,
+                struct err *err)
+{
+    *check = (struct check){.config = config, .out = out, .patience = {.timeout_ms = PATIENCE_MS}};
+    for (enum side side = 0; side < SIDES; side++) {
+        check->reach[side] = config_tools_reach(config, side);
+    }
+    if (!client_new_admins(config, check->admin, err) || !find_topics(check, config, err)) {
+        return false;
+    }
+    check->default_topic = sends_rows ? pipeline_default_topic(config) : NULL;
+    return ask_topics(check, err);
+}
+
+void check_close(struct check *check)
+{
+    for (enum side side = 0; side < SIDES; side++) {
+        free(check->reach[side]);
+    }
+    free(check->default_topic);
+    topic_sides_close(&check->metadata);
+    client_free_admins(check->admin);
+}
+
 bool check_brokers(struct config *config, bool sends_rows, FILE *out, struct err *err)
 {
-    struct check check = {.config = config, .out = out, .patience = {.timeout_ms = PATIENCE_MS}};
-    bool ok;
+    struct check check;
+    bool ok = check_open(&check, config, sends_rows, out, err) &&
+              clusters_check_own(config, check.admin, &check.patience, err);
 
-    for (enum side side = 0; side < SIDES; side++) {
-        check.reach[side] = config_tools_reach(config, side);
-    }
-    ok = client_new_admins(config, check.admin, err) && find_topics(&check, config, err);
-    check.default_topic = ok && sends_rows ? pipeline_default_topic(config) : NULL;
-    ok = ok && ask_topics(&check, err) &&
-         clusters_check_own(config, check.admin, &check.patience, err);
     if (ok) {
         for (enum side side = 0; side < (config->two_clusters ? SIDES : SIDE_OUTPUTS); side++) {
             check_say(&check, "brokers",
@@ -492,11 +510,6 @@ bool check_brokers(struct config *config, bool sends_rows, FILE *out, struct err
                                           "marked with !",
                                           check.faults, check.faults == 1 ? " has" : "s have");
     }
-    for (enum side side = 0; side < SIDES; side++) {
-        free(check.reach[side]);
-    }
-    free(check.default_topic);
-    topic_sides_close(&check.metadata);
-    client_free_admins(check.admin);
+    check_close(&check);
     return ok;
 }

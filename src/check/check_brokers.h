@@ -1,5 +1,4 @@
-/* oncesinkd --check=brokers: logs in to Kafka, and looks whether the job can run there. Main
- * thread. */
+/* oncesinkd --check=brokers and --check=rows: the checks that log in to Kafka. Main thread. */
 #ifndef CHECK_BROKERS_H
 #define CHECK_BROKERS_H
 
@@ -12,5 +11,10 @@
  * refuses the log-in. ERR_TEMPORARY: no broker has answered within half a minute.
  * `sends_rows`: the SQL does (trial_check). */
 MUST_CHECK bool check_brokers(struct config *config, bool sends_rows, FILE *out, struct err *err);
+
+/* Makes rows of the records just before the job's start, and compares them with those that another
+ * sink has written. Changes nothing. ERR_DECISION: they differ, or no row could be compared.
+ * ERR_SETTINGS: the job fills no table of PostgreSQL by output.table. ERR_TEMPORARY: a time-out. */
+MUST_CHECK bool check_rows(struct config *config, FILE *out, struct err *err);
 
 #endif

@@ -1,4 +1,4 @@
-/* What the parts of check_brokers share. Main thread. */
+/* What the parts of check_brokers and check_rows share. Main thread. */
 #ifndef CHECK_INTERNAL_H
 #define CHECK_INTERNAL_H
 
@@ -27,6 +27,11 @@ struct check {
     bool has_shared_offsets;      /* the database of a shared job has some */
     unsigned faults;
 };
+
+/* Logs in to Kafka, and finds the topics. check_close follows also after a failure. */
+MUST_CHECK bool check_open(struct check *check, struct config *config, bool sends_rows, FILE *out,
+                           struct err *err);
+void check_close(struct check *check);
 
 /* A line: what was looked at, its name, and how it is. */
 void check_say(struct check *check, const char *what, const char *name, const char *format, ...)

@@ -89,6 +89,28 @@ static int64_t table_sample_find(const struct check *check, const char *topic,
     return 0;
 }
 
+/* True, and fills `fault`: the record isn't in the format that the settings name. */
+static bool table_sample_is_unreadable(const struct table_sample *sample,
+                                       const struct target *target, const struct change *change,
+                                       struct row *row)
+{
+    const char *fault = records_raw(&sample->records, change->record).fault;
+
+    if (fault != NULL) {
+        snprintf(row->fault, sizeof(row->fault), "%.*s", err_fit(fault, ROW_FAULT_SIZE - 1), fault);
+        return true;
+    }
+    if (change->row.json != NULL || change_part_is_null(&change->row) ||
+        sample->check->config->table.rules == TABLE_RULES_APPEND ||
+        (target->def != NULL && table_def_keeps_value(target->def))) {
+        return false;
+    }
+    if (!row_refuse_schema_id(row, &change->row, "value")) {
+        row_refuse(row, "value", "no JSON object");
+    }
+    return true;
+}
+
 void check_sample_table(struct check *check, struct ledger *ledger, struct targets *targets,
                         struct target *target)
 {
@@ -99,6 +121,8 @@ void check_sample_table(struct check *check, struct ledger *ledger, struct targe
         .definition = {.inputs = &input, .input_count = 1}, .ranges = &range, .range_count = 1};
     struct table_sample sample = {.check = check};
     struct row refused = {0};
+    struct row unreadable = {0};
+    size_t unreadable_count = 0;
     struct field_map *map;
     bool agrees = true;
     struct listed_offset end;
@@ -114,6 +138,8 @@ void check_sample_table(struct check *check, struct ledger *ledger, struct targe
         struct change change;
 
         change_read(&change, target_schemas(target), &batch, &sample.records, i);
+        unreadable_count +=
+            table_sample_is_unreadable(&sample, target, &change, &unreadable) ? 1 : 0;
         if (target->def != NULL) {
             target->def->map = map;
             near_miss_find_in_sample(targets, target, &change);
@@ -129,6 +155,11 @@ void check_sample_table(struct check *check, struct ledger *ledger, struct targe
                      (map == NULL || field_map_check_record(map, &change, &err));
         }
         change_deinit(&change);
+    }
+    if (unreadable_count > 0) {
+        (check->config->start_takeover ? check_fault : check_warn)(
+            check, "the job can't read %zu of the %zu newest records of '%s': %s", unreadable_count,
+            sample.records.count, input.topic, unreadable.fault);
     }
     if (refused.fault[0] != '\0') {
         check_warn(check, "the topic '%s' has bad records: %s", input.topic, refused.fault);

@@ -15,6 +15,8 @@
 #include "table/stored_mapping.h"
 
 struct output_table;
+struct change;
+struct row;
 struct user_sql;
 
 /* ---- output_table_catalog.c ---- */
@@ -76,6 +78,14 @@ const size_t *output_table_batch_ends(const struct output_table *table);
  * retried records' partitions. Tells run->later of their rows, and writes nothing. */
 MUST_CHECK bool output_table_note_later(struct output_table *table, struct batch_run *run,
                                         struct err *err);
+
+/* Gives `take` the row of each record, in the order of a run, and writes nothing. The row of a bad
+ * record has only a `fault`. The records' tables must be defined. ERR_DECISION: as in
+ * field_map_check_record. */
+MUST_CHECK bool output_table_preview(struct output_table *table, struct batch_run *run,
+                                     void (*take)(void *arg, const struct change *change,
+                                                  const struct row *row),
+                                     void *arg, struct err *err);
 
 /* Details for a message about a record that doesn't fit its table, to follow the reason: "; it is
  * 7.5". The caller frees the text. */

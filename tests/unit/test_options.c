@@ -95,6 +95,7 @@ static void actions_are_told_apart(void **state)
     } CASES[] = {
         {"--check", OPTIONS_CHECK},
         {"--check=brokers", OPTIONS_CHECK_BROKERS},
+        {"--check=rows", OPTIONS_CHECK_ROWS},
         {"--status", OPTIONS_STATUS},
         {"--try", OPTIONS_TRY},
         {"--help", OPTIONS_HELP},

@@ -268,3 +268,29 @@ bool database_admin_try_create(struct database_admin *admin, const struct target
 {
     return database_columns_run(admin->postgres, target, statement, err);
 }
+
+/* ---- for --check=rows ---- */
+
+bool database_admin_load_tables(struct database_admin *admin, struct pipeline *pipeline,
+                                struct err *err)
+{
+    const struct database_columns columns = {
+        .postgres = admin->postgres, .tables = &admin->tables, .pipeline = pipeline};
+
+    return postgres_connect(admin->postgres, err) && database_columns_load(&columns, NULL, err);
+}
+
+bool database_admin_may_read(struct database_admin *admin, const struct table_def *def,
+                             bool *may_out, struct err *err)
+{
+    return postgres_lookup_may_read(admin->postgres, def, may_out, err);
+}
+
+bool database_admin_look_up(struct database_admin *admin, const struct table_def *def,
+                            struct lookup_row *const *rows, size_t count, struct err *err)
+{
+    enum { LOOKUP_MS = 600000 };
+
+    postgres_wait_with(admin->postgres, (struct patience){.timeout_ms = LOOKUP_MS});
+    return postgres_lookup(admin->postgres, def, rows, count, err);
+}

@@ -9,6 +9,7 @@
 
 #include "parts/database/database_progress.h"
 #include "postgres/postgres_aside.h"
+#include "postgres/postgres_lookup.h"
 #include "parts/stage/pipeline.h"
 #include "table/target.h"
 
@@ -124,5 +125,20 @@ MUST_CHECK bool database_admin_find_types(struct database_admin *admin, struct t
 /* Tries the statement that would create the target's table. */
 MUST_CHECK bool database_admin_try_create(struct database_admin *admin, const struct target *target,
                                           const char *statement, struct err *err);
+
+/* ---- for --check=rows, which only reads ---- */
+
+/* In place of database_admin_ask: connects, and defines the tables of `pipeline`. */
+MUST_CHECK bool database_admin_load_tables(struct database_admin *admin, struct pipeline *pipeline,
+                                           struct err *err);
+
+/* As postgres_lookup_may_read. */
+MUST_CHECK bool database_admin_may_read(struct database_admin *admin, const struct table_def *def,
+                                        bool *may_out, struct err *err);
+
+/* As postgres_lookup. That has its own time limit, so the patience is ten minutes from now on. */
+MUST_CHECK bool database_admin_look_up(struct database_admin *admin, const struct table_def *def,
+                                       struct lookup_row *const *rows, size_t count,
+                                       struct err *err);
 
 #endif

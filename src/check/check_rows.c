@@ -1,0 +1,429 @@
+/* oncesinkd --check=rows. One table after the other is rehearsed (rehearsal.h), with all
+ * partitions of the topics that fill it:
+ *
+ *     the log's start ……… ├── the sample ──┤── the later records ──┤
+ *                                          the job's start         the log's end, after the lookup
+ *
+ * The consumers join no group, and the ledger is a scratch. */
+#include "check/check_brokers.h"
+
+#include "base/clock.h"
+#include "check/rehearsal.h"
+#include "kafka/client.h"
+#include "kafka/group_offsets.h"
+#include "ledger/ledger_scratch.h"
+#include "parts/stage/batch_load.h"
+#include "table/target.h"
+
+#include <inttypes.h>
+
+enum {
+    TOPIC_OFFSETS = 200,
+    SHARE_OFFSETS = 10,    /* for one partition at a time: a single one may be a commit marker */
+    READ_BYTES = 32 << 20, /* of the records in memory */
+    READ_MS = 60000,       /* for a table's sample, and again for its later records */
+    POLL_MS = 100,
+};
+
+struct rows_check {
+    struct check check;
+    struct ledger *scratch;
+    struct pipeline *pipeline;
+    struct serde *serde;
+    struct database_admin *admin;
+    rd_kafka_t *sampler;  /* reads as the job does */
+    rd_kafka_t *follower; /* also reads uncommitted records, as the old sink may */
+    size_t equal;         /* rows, of all tables */
+};
+
+/* The partitions of one table. Each range's `from` moves on as it is read. */
+struct reading {
+    struct batch batch;
+    struct listed_offset *listed; /* one for each range */
+    struct records records;
+    rd_kafka_t *consumer;
+    size_t unread; /* ranges */
+    int64_t deadline_ms;
+};
+
+/* ---- offsets ---- */
+
+static void reading_init(struct reading *reading, struct check *check, const struct target *target)
+{
+    struct batch *batch = &reading->batch;
+
+    *reading = (struct reading){0};
+    batch->definition.inputs = mem_array(target->topics.count, sizeof(struct definition_input));
+    batch->definition.input_count = target->topics.count;
+    for (uint32_t input = 0; input < target->topics.count; input++) {
+        char *topic = target->topics.items[input];
+        int32_t partitions = topic_sides_find(&check->metadata, SIDE_INPUTS, topic)->partitions;
+
+        batch->definition.inputs[input].topic = topic;
+        if (partitions == 0) {
+            check_say(check, "input", topic, "isn't there");
+            check_fault(check, "fix the name in input.topics");
+        }
+        for (int32_t partition = 0; partition < partitions; partition++) {
+            size_t at = batch->range_count++;
+
+            batch->ranges = mem_grow(batch->ranges, at + 1, sizeof(*batch->ranges));
+            batch->ranges[at] = (struct range){.input = input, .partition = partition};
+            reading->listed = mem_grow(reading->listed, at + 1, sizeof(*reading->listed));
+            reading->listed[at] = (struct listed_offset){
+                .topic = topic, .partition = partition, .time_ms = check->config->start_ms};
+        }
+    }
+}
+
+static void reading_deinit(struct reading *reading)
+{
+    records_deinit(&reading->records);
+    free(reading->batch.definition.inputs);
+    free(reading->batch.ranges);
+    free(reading->listed);
+}
+
+static bool reading_list(struct reading *reading, const struct check *check, enum offset_kind kind,
+                         struct err *err)
+{
+    return list_offsets_get(check->admin[SIDE_INPUTS], kind, reading->listed,
+                            reading->batch.range_count, &check->patience, err);
+}
+
+static bool reading_end_at(struct reading *reading, const struct check *check,
+                           enum offset_kind kind, struct err *err)
+{
+    bool ok = reading_list(reading, check, kind, err);
+
+    for (size_t i = 0; ok && i < reading->batch.range_count; i++) {
+        reading->batch.ranges[i].until = reading->listed[i].offset;
+    }
+    return ok;
+}
+
+/* Unlike the job's start, this accepts a group with members. */
+static bool reading_end_at_group(struct reading *reading, const struct check *check,
+                                 struct err *err)
+{
+    const size_t count = reading->batch.range_count;
+    const char *group = check->config->start_group;
+    struct group_offset *items = mem_array(count, sizeof(*items));
+    bool ok;
+
+    for (size_t i = 0; i < count; i++) {
+        items[i].topic = reading->listed[i].topic;
+        items[i].partition = reading->listed[i].partition;
+    }
+    ok = group_offsets_read(check->admin[SIDE_INPUTS], group, OFFSETS_AS_THEY_ARE, items, count,
+                            &check->patience, err) &&
+         reading_list(reading, check, OFFSET_LOG_END, err);
+    for (size_t i = 0; ok && i < count; i++) {
+        reading->batch.ranges[i].until = items[i].offset;
+        ok = items[i].offset <= reading->listed[i].offset ||
+             err_set(err, ERR_DECISION, 0,
+                     "input.start: group '%s' is beyond the end of '%s'[%" PRId32 "]", group,
+                     items[i].topic, items[i].partition);
+    }
+    free(items);
+    return ok;
+}
+
+/* The partitions of a topic take turns, so the busy ones get what the others lack. `listed` has the
+ * logs' starts. */
+static void reading_share_sample(struct reading *reading)
+{
+    const struct batch *batch = &reading->batch;
+    int *taken = mem_array(batch->definition.input_count, sizeof(*taken));
+
+    for (size_t i = 0; i < batch->range_count; i++) {
+        if (batch->ranges[i].until < reading->listed[i].offset) {
+            batch->ranges[i].until = reading->listed[i].offset;
+        }
+        batch->ranges[i].from = batch->ranges[i].until;
+    }
+    for (size_t turn = 0; turn < TOPIC_OFFSETS * batch->range_count; turn++) {
+        size_t i = turn / SHARE_OFFSETS % batch->range_count;
+        struct range *range = &batch->ranges[i];
+
+        if (range->from > reading->listed[i].offset && taken[range->input] < TOPIC_OFFSETS) {
+            range->from--;
+            taken[range->input]++;
+        }
+    }
+    free(taken);
+}
+
+static bool reading_plan_sample(struct reading *reading, const struct check *check, struct err *err)
+{
+    static const enum offset_kind STARTS[] = {[CONFIG_START_EARLIEST] = OFFSET_LOG_START,
+                                              [CONFIG_START_LATEST] = OFFSET_LAST_STABLE,
+                                              [CONFIG_START_TIME] = OFFSET_AT_TIME};
+    bool ok = check->config->start_group != NULL
+                  ? reading_end_at_group(reading, check, err)
+                  : reading_end_at(reading, check, STARTS[check->config->start], err);
+
+    if (!ok || !reading_list(reading, check, OFFSET_LOG_START, err)) {
+        return false;
+    }
+    reading_share_sample(reading);
+    return true;
+}
+
+/* ---- records ---- */
+
+/* `change` assigns or unassigns. If that fails, the reading runs out of time. */
+static void reading_assign(const struct reading *reading, size_t range,
+                           __typeof__(&rd_kafka_incremental_assign) change)
+{
+    const struct listed_offset *item = &reading->listed[range];
+    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(1);
+    /* A new handle asks for the topic's leaders at once, and not up to a second later. */
+    rd_kafka_topic_t *topic = rd_kafka_topic_new(reading->consumer, item->topic, NULL);
+
+    rd_kafka_topic_partition_list_add(list, item->topic, item->partition)->offset =
+        reading->batch.ranges[range].from;
+    rd_kafka_error_destroy(change(reading->consumer, list));
+    rd_kafka_topic_partition_list_destroy(list);
+    if (topic != NULL) {
+        rd_kafka_topic_destroy(topic);
+    }
+}
+
+static void reading_begin(struct reading *reading, rd_kafka_t *consumer)
+{
+    reading->consumer = consumer;
+    reading->deadline_ms = clock_monotonic_ms() + READ_MS;
+    for (size_t i = 0; i < reading->batch.range_count; i++) {
+        if (reading->batch.ranges[i].from < reading->batch.ranges[i].until) {
+            reading_assign(reading, i, rd_kafka_incremental_assign);
+            reading->unread++;
+        }
+    }
+}
+
+static void reading_end_range(struct reading *reading, size_t range)
+{
+    reading_assign(reading, range, rd_kafka_incremental_unassign);
+    reading->batch.ranges[range].until = reading->batch.ranges[range].from;
+    reading->unread--;
+}
+
+static void reading_end(struct reading *reading)
+{
+    for (size_t i = 0; i < reading->batch.range_count; i++) {
+        if (reading->batch.ranges[i].from < reading->batch.ranges[i].until) {
+            reading_end_range(reading, i);
+        }
+    }
+}
+
+static bool reading_take(struct reading *reading, const struct batch_loader *loader,
+                         const rd_kafka_message_t *message, struct err *err)
+{
+    const char *topic = message->rkt == NULL ? "" : rd_kafka_topic_name(message->rkt);
+    const bool is_end = message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF;
+
+    if (message->err != RD_KAFKA_RESP_ERR_NO_ERROR && !is_end) {
+        bool is_forbidden = message->err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED;
+
+        /* An error without a topic is the group's, which this consumer doesn't need. */
+        return message->rkt == NULL ||
+               err_set(err, is_forbidden ? ERR_DECISION : ERR_TEMPORARY, message->err,
+                       "cannot read '%s': %s", topic, rd_kafka_message_errstr(message));
+    }
+    for (size_t i = 0; i < reading->batch.range_count; i++) {
+        struct range *range = &reading->batch.ranges[i];
+
+        if (range->from >= range->until || range->partition != message->partition ||
+            strcmp(reading->listed[i].topic, topic) != 0) {
+            continue;
+        }
+        if (is_end || message->offset >= range->until) {
+            reading_end_range(reading, i);
+            return true;
+        }
+        range->from = message->offset + 1;
+        if (range->from == range->until) {
+            reading_end_range(reading, i);
+        }
+        return batch_load_message(loader, i, message, err);
+    }
+    return true;
+}
+
+/* Replaces the records by the next ones, until all ranges are read or the memory is full. */
+static bool reading_fill(struct reading *reading, const struct rows_check *it, struct err *err)
+{
+    const struct batch_loader loader = {
+        .records = &reading->records, .serde = it->serde, .patience = &it->check.patience};
+    bool ok = true;
+
+    records_deinit(&reading->records);
+    while (ok && reading->unread > 0 && records_size(&reading->records) < READ_BYTES) {
+        rd_kafka_message_t *message;
+
+        if (clock_monotonic_ms() > reading->deadline_ms) {
+            return err_set(err, ERR_TEMPORARY, 0,
+                           "'%s' wasn't read within %d s. If the old sink lags, let it catch up",
+                           reading->listed[0].topic, READ_MS / 1000);
+        }
+        message = rd_kafka_consumer_poll(reading->consumer, POLL_MS);
+        if (message != NULL) {
+            ok = reading_take(reading, &loader, message, err);
+            rd_kafka_message_destroy(message);
+        }
+    }
+    records_sort(&reading->records, reading->batch.range_count);
+    return ok;
+}
+
+static void reading_tell_empty_topics(const struct reading *reading, struct check *check)
+{
+    const struct batch *batch = &reading->batch;
+
+    for (size_t input = 0; input < batch->definition.input_count; input++) {
+        bool has_records = false;
+
+        for (size_t i = 0; !has_records && i < reading->records.count; i++) {
+            has_records = batch->ranges[reading->records.items[i].range].input == input;
+        }
+        if (!has_records) {
+            check_say(check, "input", batch->definition.inputs[input].topic,
+                      "not checked: no record was read before the job's start");
+        }
+    }
+}
+
+/* ---- a table ---- */
+
+/* `reading` has the sample. */
+static bool rows_check_rehearse(struct rows_check *it, const struct table_def *def,
+                                struct reading *reading, struct err *err)
+{
+    struct rehearsal *rehearsal = rehearsal_new(def, &it->check.config->table);
+    struct batch_run run = {.batch = &reading->batch, .records = &reading->records};
+    bool ok = output_table_preview(it->pipeline->table, &run, rehearsal_add, rehearsal, err) &&
+              rehearsal_look_up(rehearsal, it->admin, err) &&
+              reading_end_at(reading, &it->check, OFFSET_LOG_END, err);
+
+    if (ok) {
+        reading_begin(reading, it->follower);
+        while (ok && reading->unread > 0 && rehearsal_needs_later(rehearsal)) {
+            ok = reading_fill(reading, it, err) &&
+                 output_table_preview(it->pipeline->table, &run, rehearsal_discard, rehearsal, err);
+        }
+        reading_end(reading);
+    }
+    if (ok) {
+        it->equal += rehearsal_report(rehearsal, &it->check);
+    }
+    rehearsal_free(rehearsal);
+    return ok;
+}
+
+static bool rows_check_table(struct rows_check *it, const struct target *target,
+                             struct reading *reading, struct err *err)
+{
+    struct check *check = &it->check;
+    bool may_read;
+    bool ok;
+
+    if (!reading_plan_sample(reading, check, err)) {
+        return false;
+    }
+    reading_begin(reading, it->sampler);
+    ok = reading_fill(reading, it, err);
+    reading_end(reading);
+    if (!ok) {
+        return false;
+    }
+    reading_tell_empty_topics(reading, check);
+    if (reading->records.count == 0) {
+        return true;
+    }
+    if (target->def == NULL) {
+        check_say(check, "table", target->name, "records: %zu", reading->records.count);
+        check_fault(check, "the table is missing: output.table must name the old sink's for '%s'",
+                    reading->listed[reading->records.items[0].range].topic);
+        return true;
+    }
+    if (!database_admin_may_read(it->admin, target->def, &may_read, err)) {
+        return false;
+    }
+    if (!may_read) {
+        check_say(check, "table", target->def->name,
+                  "not checked: the role may not SELECT all its rows and columns");
+        return true;
+    }
+    return rows_check_rehearse(it, target->def, reading, err);
+}
+
+/* ---- all tables ---- */
+
+static bool rows_check_open(struct rows_check *it, struct err *err)
+{
+    const struct config *config = it->check.config;
+    const struct client_options sampler = {.purpose = CLIENT_INPUT, .partitions = 1};
+    const struct client_options follower = {.purpose = CLIENT_INPUT_LOG, .partitions = 1};
+
+    it->admin = database_admin_new(config, it->check.patience);
+    return ledger_scratch_open(config->ledger_path, config->job_name, false, &it->scratch, err) &&
+           pipeline_open(config, it->scratch, 0, &it->pipeline, err) &&
+           serde_open(config, it->scratch, NULL, NULL, &it->serde, err) &&
+           client_new(config, &sampler, &it->sampler, err) &&
+           client_new(config, &follower, &it->follower, err) &&
+           database_admin_load_tables(it->admin, it->pipeline, err);
+}
+
+static bool rows_check_all(struct rows_check *it, struct err *err)
+{
+    const struct targets *targets = output_table_targets(it->pipeline->table);
+    struct check *check = &it->check;
+
+    for (size_t i = 0; i < targets->count; i++) {
+        struct reading reading;
+        bool ok;
+
+        reading_init(&reading, check, targets->items[i]);
+        ok = reading.listed == NULL || rows_check_table(it, targets->items[i], &reading, err);
+        reading_deinit(&reading);
+        if (!ok) {
+            return false;
+        }
+    }
+    fprintf(check->out, "# not checked: constraints, triggers, %solder records\n",
+            check->config->table.version != NULL ? "output.table.version, " : "");
+    if (check->faults > 0) {
+        return err_set(err, ERR_DECISION, 0,
+                       "the job would not have written the same rows: see the lines marked with !");
+    }
+    if (it->equal == 0) {
+        return err_set(err, ERR_DECISION, 0,
+                       "no row was checked. That needs records before input.start, whose rows the "
+                       "role may read and no later record changes");
+    }
+    fprintf(check->out, "# good: no difference in the rows that were checked (%zu)\n", it->equal);
+    return true;
+}
+
+bool check_rows(struct config *config, FILE *out, struct err *err)
+{
+    struct rows_check it = {0};
+    bool ok;
+
+    if (config->database == NULL || config->output_table == NULL) {
+        return err_set(err, ERR_SETTINGS, 0, "--check=rows needs output.table and output.database");
+    }
+    ok = check_open(&it.check, config, false, out, err) && rows_check_open(&it, err) &&
+         rows_check_all(&it, err);
+    fflush(out);
+    client_free(it.sampler, "ending the consumer that has read a sample");
+    client_free(it.follower, "ending the consumer that has read the later records");
+    database_admin_free(it.admin);
+    pipeline_close(it.pipeline);
+    serde_close(it.serde);
+    ledger_close(it.scratch);
+    check_close(&it.check);
+    return ok;
+}

@@ -1,0 +1,155 @@
+"""oncesinkd --check=rows. The tests write the old sink's tables themselves; test_jdbc_sink.py has a real sink."""
+
+import concurrent.futures
+import contextlib
+import subprocess
+
+import pytest
+
+from service import program
+
+ORDERS = """CREATE TABLE t (id int PRIMARY KEY, n int UNIQUE, at timestamptz, note varchar(5));
+            INSERT INTO t VALUES (1, 11, '2026-03-01 10:00Z', 'new'), (2, 20, '2026-03-01 10:00Z', 'new');"""
+
+
+def order(number, n, **fields):
+    return {"id": number}, {"id": number, "n": n, "at": "2026-03-01T10:00:00Z", "note": "new", **fields}
+
+
+RECORDS = [order(1, 10), order(2, 20), order(3, 30), order(1, 11), ({"id": 3}, None)]
+
+
+@pytest.fixture
+def taker(new_case, database):
+    """The old sink has written the records of each partition into the tables."""
+    def make(tables, *partitions):
+        database.run(tables)
+        job = new_case({"in": len(partitions)}, **{"output.database": database.address, "output.table": "t"})
+        job.service.settings["input.start"] = f"group:connect-{job.name}"
+        for number, records in enumerate(partitions):
+            job.feed(*records, partition=number)
+        job.topics("alter_group", group=f"connect-{job.name}",
+                   offsets={f"{job.name}-in": dict(enumerate(map(len, partitions)))})
+        return job
+    return make
+
+
+def rehearse(job, code, *settings, check="rows"):
+    given = {**job.service.settings, **dict(each.split("=", 1) for each in settings)}
+    job.service.file.write_text("".join(f"{name} = {value}\n" for name, value in given.items()))
+    done = subprocess.run([program(), f"--check={check}", job.service.file], capture_output=True, text=True,
+                          timeout=120, cwd=job.service.folder)
+    print(done.stdout, done.stderr)
+    assert done.returncode == code
+    return done.stdout + done.stderr
+
+
+@contextlib.contextmanager
+def locked(database, mode, then=""):
+    with subprocess.Popen(database.psql(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as session:
+        print(f"BEGIN; LOCK t IN {mode} MODE; SELECT 1;", file=session.stdin, flush=True)
+        assert session.stdout.readline() == "1\n"
+        yield
+        print(f"{then}; COMMIT;", file=session.stdin)
+
+
+def test_a_right_table_has_no_finding_and_is_only_read(taker, database):
+    job = taker(ORDERS, RECORDS)
+    before = database.texts()
+    with locked(database, "EXCLUSIVE"):
+        said = rehearse(job, 0)
+    assert "records: 5; rows equal: 2, deleted: 1, different: 0" in said and "constraints, triggers" in said
+    assert database.texts() == before and not list(job.service.folder.glob("*.db*"))
+
+
+@pytest.mark.parametrize("change, settings, finding", [
+    pytest.param("UPDATE t SET at = at + '1h'", [], "the column at differs (2)", id="time zone"),
+    pytest.param("", ["output.table=u", "output.create.tables=true"], "the table is missing", id="no table"),
+    pytest.param("CREATE TABLE u (LIKE t INCLUDING ALL)", ["output.table=u"], "a row is missing (2)", id="wrong table"),
+    pytest.param("", ["output.table.key=value", "output.table.key.fields=n"], "a row is missing (2)", id="wrong key"),
+    pytest.param("", ["output.table.key=none"], "no row equals the job's (3)", id="no key"),
+    pytest.param("UPDATE t SET note = '***'", [], "id = 1: the job has 'new', the table '***'", id="MaskField"),
+    pytest.param("ALTER TABLE t ADD shop text; UPDATE t SET shop = 'a'", ["output.table.upsert=merge"],
+                 "leave the filled column shop NULL (2)", id="InsertField"),
+    pytest.param("ALTER TABLE t DROP note", ["output.create.columns=true"], "add the column note (4)", id="ReplaceField"),
+    pytest.param("INSERT INTO t VALUES (3)", [], "the job would have deleted (1)", id="deletes"),
+    pytest.param("", ["output.table.deletes=ignore"], "a row is missing (1)", id="no deletes"),
+    pytest.param("ALTER TABLE t ADD kafka_deleted bool DEFAULT false", [], "a row is missing (1)", id="soft deletes"),
+    pytest.param("", ["output.table.upsert=ignore"], "the column n differs (1)", id="no updates"),
+    pytest.param("ALTER TABLE t ALTER note TYPE varchar(2) USING 'ne'", [], "note refuses a value (2)", id="cut"),
+    pytest.param("ALTER TABLE t ALTER id SET DEFAULT 1", ["output.table.key=none"],
+                 "drop the field for the column id (4)", id="generated key"),
+    pytest.param("", ["input.start=earliest"], "no row was checked", id="no records"),
+])
+def test_it_finds(taker, change, settings, finding):
+    assert finding in rehearse(taker(ORDERS + change, RECORDS), 77, *settings)
+
+
+def test_a_row_that_changes_during_the_lookup_does_not_count(taker, database):
+    job = taker(ORDERS, RECORDS)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        with locked(database, "ACCESS EXCLUSIVE", then="UPDATE t SET n = 21 WHERE id = 2; INSERT INTO t VALUES (3)"):
+            said = pool.submit(rehearse, job, 0)
+            database.await_rows("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() "
+                                "AND wait_event_type = 'Lock' AND query LIKE 'WITH oncesink_rows%'", [(1,)])
+            job.feed(order(2, 21), order(3, 31))
+        assert "rows equal: 1," in said.result() and "later records change (2)" in said.result()
+    job.feed(order(1, 12))
+    assert "no row was checked" in rehearse(job, 77)
+
+
+def test_without_a_key_each_record_needs_a_row_and_texts_stay_data(taker, database):
+    name, text = "a'; \"b", "'); DROP TABLE t; \\ \"\n\x1b"
+    job = taker(f'''CREATE TABLE t (id serial, "a'; ""b" text, price numeric(5,2), doc jsonb, tags int[], spot point);
+                    INSERT INTO t SELECT n, $${text}$$, 1.01, '{{"a":1}}', '{{1,2}}' FROM generate_series(1, 2) n''',
+                [(None, {name: text, "price": 1.005, "doc": {"a": 1}, "tags": [1, 2]})] * 2)
+    said = rehearse(job, 0)
+    assert "rows equal: 2," in said and "kept values of id (2)\n" in said
+    database.run("UPDATE t SET spot = '(1,1)' WHERE id = 1")
+    assert "no row equals the job's (1)" in rehearse(job, 77)
+
+
+def test_values_are_converted_as_the_job_converts_them(taker, database):
+    values = [("timestamptz", 1772359200123), ("timestamp(0)", "2026-03-01T10:00:00.7"), ("date", "2026-03-01"),
+              ("jsonb", "12"), ("json", {"a": [1]}), ("jsonb[]", [{"a": 1}]), ("text[]", ["a,b", None]), ("bool", 1),
+              ("int", 7.0), ("real", 0.1), ("bytea", "AAE="), ("char(3)", "a"), ("interval day", "3"), ("text", "")]
+    columns = ", ".join(f"c{n} {kind}" for n, (kind, _) in enumerate(values))
+    job = taker(f"CREATE TABLE t (kafka_key bytea PRIMARY KEY, {columns})",
+                [("k", {f"c{n}": value for n, (_, value) in enumerate(values)})])
+    job.service.settings["input.start"] = "earliest"
+    job.until_end()
+    assert "rows equal: 1," in rehearse(job, 0, "input.start=latest")
+
+
+def test_the_sample_is_the_last_200_records_of_all_partitions(taker):
+    job = taker("CREATE TABLE t AS SELECT generate_series(103, 302) n",
+                [(None, {"n": n}) for n in range(300)], [(None, {"n": n}) for n in range(300, 303)])
+    job.feed((None, {"n": -1}))
+    assert "records: 200; rows equal: 200," in rehearse(job, 0)
+
+
+def test_a_null_is_not_the_default_nor_the_value_that_a_merge_keeps(taker):
+    job = taker("CREATE TABLE t (id int PRIMARY KEY, a int DEFAULT 3, b int); INSERT INTO t VALUES (1, NULL, NULL)",
+                [({"id": 1}, {"b": 5}), ({"id": 1}, {"a": None})])
+    assert "the job has the default, the table NULL" in rehearse(job, 77)
+    assert "the job has '5', the table NULL" in rehearse(job, 77, "output.table.upsert=merge")
+
+
+def test_no_excluded_value_is_printed(taker):
+    job = taker(ORDERS + "ALTER TABLE t ADD pin text; UPDATE t SET pin = 'hush', note = 'hush'", [order(1, 11, pin="hush")])
+    said = rehearse(job, 77, "output.table.exclude=pin")
+    assert "filled column pin" in said and "note differs" in said and "hush" not in said
+
+
+def test_what_proves_nothing_is_no_success(taker, database, name):
+    job = taker(ORDERS + f"CREATE ROLE {name} LOGIN PASSWORD 'p'; GRANT INSERT ON t TO {name}", RECORDS[-1:])
+    assert "no row was checked" in rehearse(job, 77)
+    assert "may not SELECT" in rehearse(job, 77, f"output.database={database.address_for(name + ':p')}")
+    with locked(database, "ACCESS EXCLUSIVE"):
+        assert "statement timeout" in rehearse(job, 75, f"output.database={database.address}?options=-cstatement_timeout%3D500")
+
+
+def test_both_checks_tell_of_records_in_another_format(taker):
+    job = taker("CREATE TABLE t AS SELECT 1 AS id", [(None, "\0\0\0\0\1\2")])
+    assert "! a bad record: value: begins with a schema registry's id" in rehearse(job, 77)
+    assert "? the job can't read 1 of the 1 newest" in rehearse(job, 0, check="brokers")
