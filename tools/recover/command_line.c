@@ -36,6 +36,7 @@ enum {
     KEY_STRICT,
     KEY_FORCE,
     KEY_DELETE,
+    KEY_CONNECT,
     KEY_WATCH
 };
 
@@ -116,6 +117,7 @@ static const struct {
      {"delete", KEY_DELETE, NULL, 0, "Also delete the rows that the source doesn't have", 0}},
     {TAKES_REPAIR,
      {"watch", KEY_WATCH, NULL, 0, "Keep running, and repair each table after a migration", 0}},
+    {TAKES_CONNECT, {"connect", KEY_CONNECT, NULL, 0, "As the body of Kafka Connect's PATCH", 0}},
     /* Scripts may have this prefix of --table, which --to would make ambiguous. */
     {TAKES_JUMP, {"t", KEY_TABLE, "NAME", OPTION_HIDDEN, NULL, 0}},
     /* The same for --assume and --accept-loss, beside --append. They come last, or --help would
@@ -316,6 +318,8 @@ static void check_all_there(struct argp_state *state, const struct command_line_
         argp_error(state, "--input goes with --to-time or --to-end");
     } else if ((usage->takes & TAKES_RECORD) != 0 && line->reason == NULL) {
         argp_error(state, "why? Give --reason TEXT, which the ledger keeps");
+    } else if ((usage->takes & TAKES_CONNECT) != 0 && !line->connect) {
+        argp_error(state, "in which format? Give --connect");
     } else if (line->force && line->watch) {
         argp_error(state, "--force is for one run that you have checked, not for --watch");
     } else if ((usage->takes & TAKES_TARGET) != 0 && targets != 1) {
@@ -323,7 +327,7 @@ static void check_all_there(struct argp_state *state, const struct command_line_
     }
 }
 
-/* --set, the flags, --to-time, --to-end, and the options of compare and repair. */
+/* --set, the flags, --to-time, --to-end, and the options of compare, repair and offsets. */
 static error_t parse_more(int key, char *text, struct argp_state *state)
 {
     struct parsing *parsing = state->input;
@@ -374,6 +378,9 @@ static error_t parse_more(int key, char *text, struct argp_state *state)
         return 0;
     case KEY_DELETE:
         line->deletes = true;
+        return 0;
+    case KEY_CONNECT:
+        line->connect = true;
         return 0;
     case KEY_WATCH:
         line->watch = true;

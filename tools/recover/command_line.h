@@ -30,11 +30,12 @@ enum {
     TAKES_TARGET = 128, /* one of --to-batch, --to, --to-time and --to-cut */
     TAKES_GROUP = 256,  /* must be there */
     TAKES_LAST_COPIED = 512,
-    TAKES_LEDGER = 1024,  /* before the settings: it stands for ledger.path then */
-    TAKES_RECORDS = 2048, /* --record, which may be given again, and --assume */
-    TAKES_TABLES = 4096,  /* --table, --wait, --force, --metrics and --strict */
-    TAKES_REPAIR = 8192,  /* --delete and --watch */
-    TAKES_JUMP = 16384,   /* in place of a record: --to, or --to-time or --to-end with --input */
+    TAKES_LEDGER = 1024,   /* before the settings: it stands for ledger.path then */
+    TAKES_RECORDS = 2048,  /* --record, which may be given again, and --assume */
+    TAKES_TABLES = 4096,   /* --table, --wait, --force, --metrics and --strict */
+    TAKES_REPAIR = 8192,   /* --delete and --watch */
+    TAKES_JUMP = 16384,    /* in place of a record: --to, or --to-time or --to-end with --input */
+    TAKES_CONNECT = 32768, /* must be there */
 };
 
 struct command_line_usage {
@@ -86,6 +87,7 @@ struct command_line {
     bool force;
     bool deletes;
     bool watch;
+    bool connect;
 };
 
 /* The exit code when something was checked and isn't as it must be. */
@@ -140,6 +142,7 @@ int cmd_forget(int argc, char **argv);
 int cmd_reconcile(int argc, char **argv);
 int cmd_rebuild(int argc, char **argv);
 int cmd_translate(int argc, char **argv);
+int cmd_offsets(int argc, char **argv);
 int cmd_mend(int argc, char **argv);
 
 /* What some of them do when settings and clients are there: mend runs them, too. */

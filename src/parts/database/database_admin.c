@@ -43,6 +43,22 @@ bool database_admin_ask(struct database_admin *admin, struct ledger *ledger, boo
                                  err);
 }
 
+bool database_admin_await_commits(struct database_admin *admin, struct err *err)
+{
+    struct postgres *postgres = admin->postgres;
+    const char *job = admin->config->job_name;
+    struct postgres_job found;
+    bool ok =
+        postgres_connect(postgres, err) && postgres_job_read(postgres, job, false, &found, err);
+
+    if (ok && found.has_table) {
+        ok = postgres_job_begin(postgres, job, NULL, &found, err) &&
+             (!found.is_shared || postgres_offset_lock(postgres, job, err));
+    }
+    postgres_disconnect(postgres);
+    return ok;
+}
+
 const char *database_admin_name(const struct database_admin *admin)
 {
     return postgres_name(admin->postgres);

@@ -23,6 +23,10 @@ void database_admin_free(struct database_admin *admin); /* accepts NULL */
 MUST_CHECK bool database_admin_ask(struct database_admin *admin, struct ledger *ledger, bool beside,
                                    struct database_progress *progress, struct err *err);
 
+/* Before database_admin_ask or …_ask_shared: locks the job's rows for a moment, and so waits for
+ * a commit that a dead process has left in flight, even for the job's first. Changes nothing. */
+MUST_CHECK bool database_admin_await_commits(struct database_admin *admin, struct err *err);
+
 /* The database's name in messages. */
 const char *database_admin_name(const struct database_admin *admin);
 

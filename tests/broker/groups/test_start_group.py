@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 from recover import recover
-from service import program
+from service import program, wait_until
 from shared_sql import POD, Crew, group_offsets, holders, lose_ledger, set_offsets
 
 SEND = {"sql": "INSERT INTO output (value) SELECT value FROM batch;"}
@@ -258,3 +258,36 @@ def test_a_run_to_the_end_gives_the_group_what_the_database_has(taker, topics):
     assert job.service.run(failpoint="database-after-commit:kill") == -9
     job.until_end()
     assert job.written() == REST and list(group_offsets(topics, job.service).values()) == [3, 3, 3]
+
+
+def way_back(job, *arguments):
+    done = recover("offsets", job.service.file, "--connect", *arguments)
+    assert done.code == 0, done
+    return {each["partition"]["kafka_partition"]: each["offset"]["kafka_offset"]
+            for each in json.loads(done.text)["offsets"] if each["partition"]["kafka_topic"] == job.topic}
+
+
+def test_the_way_back_counts_a_batch_in_doubt_if_the_database_has_it(taker):
+    job = taker("database")
+    for step, offsets in ("before", {0: 2, 1: 3, 2: 0}), ("after", {0: 3, 1: 3, 2: 3}):
+        assert job.service.run(failpoint=f"database-{step}-commit:kill") == -9
+        assert way_back(job) == offsets
+
+
+@pytest.mark.parametrize("kind", ["database", "shared_database"])
+def test_the_way_back_needs_a_stopped_job_and_the_same_topic(taker, topics, kind):
+    job = taker(kind)
+    job.service.settings["on.bad.record"] = "keep"
+    job.feed((None, {"n": "no number"}), partition=0)
+    job.until_end()
+    assert way_back(job) == {0: 4, 1: 3, 2: 3}
+    assert "wait for a retry: 1" in recover("offsets", job.service.file, "--connect").complaint
+    job.feed((None, {"n": 4}), partition=0)
+    job.service.start()
+    wait_until(lambda: 4 in job.written())
+    assert recover("offsets", job.service.file, "--connect").code == 75
+    job.service.stop()
+    topics("delete_topics", topics=[job.topic])
+    topics("create_topics", topics={job.topic: {"partitions": 3}})
+    refused = recover("offsets", job.service.file, "--connect")
+    assert (refused.code, refused.text) == (77, "") and "created again" in refused.complaint
