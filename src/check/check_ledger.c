@@ -9,6 +9,7 @@
 #include "ledger/ledger.h"
 #include "parts/clusters/clusters.h"
 #include "protocol/shared_offsets.h"
+#include "parts/database/second_writer.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -230,7 +231,9 @@ static void check_start_group(struct check *check, bool is_new)
     size_t count;
     struct err err;
 
-    if (!is_new) {
+    if (!is_new && check->config->start_takeover) {
+        check_say(check, "start", group, "must stay stopped: the job has its own offsets");
+    } else if (!is_new) {
         check_say(check, "start", group, "no longer counts: the job has its own offsets");
     } else if (read_marks(check, &items, &count, &err) &&
                start_group_read(check->admin[SIDE_INPUTS], check->config, items, count,
@@ -297,7 +300,8 @@ void check_ledger(struct check *check)
         !clusters_check_ledger(check->config, check->admin, ledger, &err) ||
         !check_read_inputs(check, ledger, &err) || !check_losses(check, ledger, &err) ||
         (!check->config->group_share &&
-         !start_group_check_ledger(check->admin[SIDE_INPUTS], check->config, ledger, &err))) {
+         !second_writer_check_ledger(check->admin[SIDE_INPUTS], check->config, ledger,
+                                     &check->patience, &err))) {
         check_fault(check, "%s", err.text);
     }
     ledger_close(ledger);

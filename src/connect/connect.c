@@ -31,6 +31,7 @@ static void translate_name(struct sink *sink)
     } else if (*name != '\0') {
         sink_set(sink, "name", "input.start", sink_keep(sink, mem_print("group:connect-%s", name)));
     }
+    sink_set(sink, "name", "input.start.takeover", "true");
 }
 
 /* Appends libpq's form of a parameter of JDBC. False: there is none. */

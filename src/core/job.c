@@ -239,7 +239,7 @@ static bool change_keeper(struct job *job, struct err *err)
 /* The batch that an earlier process left is finished with its own settings. Today's come then. */
 static bool finish_recovered(struct job *job, struct err *err)
 {
-    if (!reconfigure_apply_policies(job, err) ||
+    if (!database_watch_group(job->database, err) || !reconfigure_apply_policies(job, err) ||
         !job->topics.keeper->inherit(&job->recovery, err) || !deliver_batch(job, err) ||
         !check_and_settle(job, false, err)) {
         return false;
@@ -309,9 +309,14 @@ static bool loop(struct job *job, struct err *err)
         return false;
     }
     while (!done) {
-        bool ok = job->active.phase == PHASE_IDLE
-                      ? job_idle(job, &done, err) || topic_pause_add(&job->topics, err)
-                      : run_batch(job, err);
+        bool ok;
+
+        if (!database_watch_group(job->database, err)) {
+            return false;
+        }
+        ok = job->active.phase == PHASE_IDLE
+                 ? job_idle(job, &done, err) || topic_pause_add(&job->topics, err)
+                 : run_batch(job, err);
 
         if (!ok && !members_reacquire(job, err)) {
             return false;

@@ -16,6 +16,7 @@
 #include "base/text.h"
 #include "core/keeper.h"
 #include "kafka/start_group.h"
+#include "parts/database/database.h"
 #include "parts/members/members.h"
 
 #include <inttypes.h>
@@ -244,7 +245,5 @@ bool ownership_check(struct recovery *recovery, struct err *err)
     ok = ok && (!recovery->was_member || members_follow_group(recovery, items, count, err)) &&
          mark_judge(recovery, items, count, err);
     free(items);
-    return ok &&
-           start_group_check_ledger(recovery->runtime->admin[SIDE_INPUTS],
-                                    recovery->runtime->config, recovery->runtime->ledger, err);
+    return ok && database_check_group(recovery->runtime, err);
 }

@@ -121,6 +121,31 @@ static struct new_inputs inputs_list_new(const struct topics *topics, bool from_
     return added;
 }
 
+/* I6, another group's offsets, are only for the first start. A member warns when it claims the
+ * partitions, and input.start.takeover stops the job instead. */
+static void inputs_warn_of_group(const struct topics *topics, const struct new_inputs *added)
+{
+    const struct config *config = topics->runtime->config;
+    struct group_offset *next;
+    struct err why;
+
+    if (config->start_group == NULL || config->start_takeover || topics->keeper->shares_inputs) {
+        return;
+    }
+    next = mem_array(added->count, sizeof(*next));
+    for (size_t i = 0; i < added->count; i++) {
+        const struct listed_offset *item = &added->items[i];
+
+        next[i] = (struct group_offset){
+            .topic = item->topic, .partition = item->partition, .offset = item->offset};
+    }
+    if (start_group_is_ahead(topics->runtime->admin[SIDE_INPUTS], config, next, added->count,
+                             &why)) {
+        log_warning("%s", why.text);
+    }
+    free(next);
+}
+
 static bool inputs_begin(struct topics *topics, struct new_inputs *added, enum offset_kind from,
                          struct err *err)
 {
@@ -130,6 +155,7 @@ static bool inputs_begin(struct topics *topics, struct new_inputs *added, enum o
         !failpoint("first-input-after-commit", err)) {
         return false;
     }
+    inputs_warn_of_group(topics, added);
     if (topics->inputs.count > 0) {
         const char *where = from == OFFSET_LOG_START ? "they are read from their beginning"
                                                      : "auto.offset.reset says where they begin";

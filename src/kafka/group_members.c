@@ -50,10 +50,64 @@ bool group_members_are_settled(const rd_kafka_event_t *event)
            RD_KAFKA_CONSUMER_GROUP_STATE_STABLE;
 }
 
-bool group_members_are_gone(const rd_kafka_event_t *event)
+/* Leaves *use as it is if no broker lists the group. */
+static bool group_members_list_use(rd_kafka_t *admin, const char *group,
+                                   const struct patience *patience, enum group_use *use,
+                                   struct err *err)
 {
-    return rd_kafka_ConsumerGroupDescription_state(description_of(event)) ==
-           RD_KAFKA_CONSUMER_GROUP_STATE_EMPTY;
+    rd_kafka_queue_t *queue = rd_kafka_queue_new(admin);
+    rd_kafka_AdminOptions_t *options =
+        client_group_options(admin, RD_KAFKA_ADMIN_OP_LISTCONSUMERGROUPS);
+    const rd_kafka_ConsumerGroupListing_t **groups = NULL;
+    rd_kafka_event_t *event;
+    size_t count = 0;
+    struct wait wait;
+    bool ok;
+
+    wait_init(&wait, patience);
+    rd_kafka_ListConsumerGroups(admin, options, queue);
+    rd_kafka_AdminOptions_destroy(options);
+    ok = client_group_answer(admin, queue, &wait, &event, err);
+    rd_kafka_queue_destroy(queue);
+    if (!ok) {
+        return err_wrap(err, "asking for the state of group '%s'", group);
+    }
+    if (rd_kafka_event_error(event) == RD_KAFKA_RESP_ERR_NO_ERROR) {
+        groups = rd_kafka_ListConsumerGroups_result_valid(
+            rd_kafka_event_ListConsumerGroups_result(event), &count);
+    }
+    for (size_t i = 0; i < count; i++) {
+        rd_kafka_consumer_group_state_t state = rd_kafka_ConsumerGroupListing_state(groups[i]);
+
+        if (strcmp(rd_kafka_ConsumerGroupListing_group_id(groups[i]), group) == 0 &&
+            state != RD_KAFKA_CONSUMER_GROUP_STATE_DEAD) {
+            *use =
+                state == RD_KAFKA_CONSUMER_GROUP_STATE_EMPTY ? GROUP_USE_EMPTY : GROUP_USE_MEMBERS;
+        }
+    }
+    rd_kafka_event_destroy(event);
+    return true;
+}
+
+bool group_members_ask_use(rd_kafka_t *admin, const char *group, bool has_offset,
+                           const struct patience *patience, enum group_use *use_out,
+                           struct err *err)
+{
+    rd_kafka_consumer_group_state_t state;
+    rd_kafka_event_t *event = NULL;
+
+    if (!group_members_ask(admin, group, patience, &event, err)) {
+        return false;
+    }
+    state = rd_kafka_ConsumerGroupDescription_state(description_of(event));
+    *use_out = state == RD_KAFKA_CONSUMER_GROUP_STATE_EMPTY ? GROUP_USE_EMPTY : GROUP_USE_UNKNOWN;
+    if (group_members_count(event) > 0) {
+        *use_out = GROUP_USE_MEMBERS;
+    }
+    rd_kafka_event_destroy(event);
+    /* DescribeGroups calls a group of Kafka 4's consumer protocol dead. ListGroups knows it. */
+    return !has_offset || state != RD_KAFKA_CONSUMER_GROUP_STATE_DEAD ||
+           group_members_list_use(admin, group, patience, use_out, err);
 }
 
 size_t group_members_count(const rd_kafka_event_t *event)

@@ -15,8 +15,13 @@ MUST_CHECK bool group_members_ask(rd_kafka_t *admin, const char *group,
 /* The group isn't dealing partitions out now: it knows who has which. */
 bool group_members_are_settled(const rd_kafka_event_t *event);
 
-/* The group exists, and has no member. */
-bool group_members_are_gone(const rd_kafka_event_t *event);
+enum group_use { GROUP_USE_UNKNOWN, GROUP_USE_EMPTY, GROUP_USE_MEMBERS };
+
+/* Whether another program's group has members, with either of Kafka's group protocols. A group that
+ * doesn't exist is unknown. `has_offset`: it does exist, which may be worth a second request. */
+MUST_CHECK bool group_members_ask_use(rd_kafka_t *admin, const char *group, bool has_offset,
+                                      const struct patience *patience, enum group_use *use_out,
+                                      struct err *err);
 
 size_t group_members_count(const rd_kafka_event_t *event);
 

@@ -12,12 +12,9 @@
 #include "config/config_tools.h"
 #include "kafka/group_members.h"
 #include "kafka/list_offsets.h"
-#include "ledger/ledger.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
-
-enum { AHEAD_MS = 3000 };
 
 static bool start_group_ask(rd_kafka_t *admin, const struct config *config,
                             struct group_offset *items, size_t count,
@@ -42,7 +39,7 @@ static bool start_group_check_stopped(rd_kafka_t *admin, const struct config *co
                                       const struct group_offset *items, size_t count,
                                       const struct patience *patience, struct err *err)
 {
-    rd_kafka_event_t *members;
+    enum group_use use;
     bool has_offset = false;
     bool is_in_use;
     char *reach;
@@ -50,12 +47,10 @@ static bool start_group_check_stopped(rd_kafka_t *admin, const struct config *co
     for (size_t i = 0; i < count; i++) {
         has_offset |= items[i].offset >= 0;
     }
-    if (!group_members_ask(admin, config->start_group, patience, &members, err)) {
+    if (!group_members_ask_use(admin, config->start_group, has_offset, patience, &use, err)) {
         return false;
     }
-    /* An old librdkafka doesn't see the members of Kafka 4's consumer protocol. */
-    is_in_use = has_offset ? !group_members_are_gone(members) : group_members_count(members) > 0;
-    rd_kafka_event_destroy(members);
+    is_in_use = has_offset ? use != GROUP_USE_EMPTY : use == GROUP_USE_MEMBERS;
     if (has_offset && !is_in_use) {
         return true;
     }
@@ -82,8 +77,15 @@ static bool start_group_fit(const char *group, struct group_offset *item,
                             const struct listed_offset *start, const struct listed_offset *end,
                             struct err *err)
 {
+    const char *cause = "the log was truncated, or is another topic's";
+
     if (item->offset < 0) {
         item->offset = start->offset;
+    } else if (item->offset == start->offset - 1) { /* no broker can tell what was deleted */
+        cause = "one offset was deleted before the group passed it. If the producer uses "
+                "transactions, that may be only a commit marker, and then no record is lost";
+    } else if (item->offset < start->offset) {
+        cause = "records were deleted before the group read them";
     }
     item->ours = false; /* the group may be another job's */
     item->text = (struct mark_text){0};
@@ -94,8 +96,7 @@ static bool start_group_fit(const char *group, struct group_offset *item,
                    "): %s. Set that offset to where the job shall begin (kafka-consumer-groups "
                    "--reset-offsets), then start again",
                    group, item->offset, item->topic, item->partition, start->offset, end->offset,
-                   item->offset < start->offset ? "records were deleted before the group read them"
-                                                : "the log was truncated, or is another topic's");
+                   cause);
 }
 
 bool start_group_read(rd_kafka_t *admin, const struct config *config, struct group_offset *items,
@@ -135,7 +136,7 @@ bool start_group_read(rd_kafka_t *admin, const struct config *config, struct gro
 bool start_group_is_ahead(rd_kafka_t *admin, const struct config *config,
                           const struct group_offset *next, size_t count, struct err *why)
 {
-    const struct patience patience = {.timeout_ms = AHEAD_MS};
+    const struct patience patience = {.timeout_ms = START_GROUP_LOOK_MS};
     struct group_offset *items = mem_array(count, sizeof(*items));
     bool is_ahead = false;
     bool ok;
@@ -158,47 +159,6 @@ bool start_group_is_ahead(rd_kafka_t *admin, const struct config *config,
     }
     free(items);
     return is_ahead;
-}
-
-bool start_group_check_ledger(rd_kafka_t *admin, const struct config *config, struct ledger *ledger,
-                              struct err *err)
-{
-    struct ledger_inputs inputs;
-    struct group_offset *next;
-    size_t count = 0;
-    struct err why;
-    bool is_anew;
-    bool is_ahead;
-
-    if (config->start_group == NULL) {
-        return true;
-    }
-    if (!ledger_has_begun_anew(ledger, &is_anew, err) ||
-        !ledger_inputs_load(ledger, &inputs, err)) {
-        return false;
-    }
-    next = mem_array(inputs.count, sizeof(*next));
-    for (size_t i = 0; i < inputs.count; i++) {
-        const struct ledger_input *input = &inputs.items[i];
-
-        if (strlist_has(&config->input_topics, input->topic)) {
-            next[count++] = (struct group_offset){
-                .topic = input->topic, .partition = input->partition, .offset = input->next_offset};
-        }
-    }
-    is_ahead = start_group_is_ahead(admin, config, next, count, &why);
-    free(next);
-    ledger_inputs_deinit(&inputs);
-    if (is_ahead && !is_anew && ledger_identity(ledger)->batch == 0) {
-        return err_set(err, ERR_DECISION, 0,
-                       "%s. The job has had no batch yet. To begin at the group's offsets, move "
-                       "its ledger %s away. To read these records, set input.start = earliest",
-                       why.text, config->ledger_path);
-    }
-    if (is_ahead) {
-        log_warning("%s", why.text);
-    }
-    return true;
 }
 
 bool start_group_check_foreign(const struct config *config, struct err *err)

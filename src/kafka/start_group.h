@@ -6,7 +6,7 @@
 #include "config/config.h"
 #include "kafka/group_offsets.h"
 
-struct ledger;
+enum { START_GROUP_LOOK_MS = 3000 }; /* how long a job that has begun waits for an answer */
 
 /* Sets each item's offset to where the job begins: at the group's, or without one at the log's
  * start. ERR_DECISION: the group has members, none of these offsets, or one outside its log. */
@@ -18,11 +18,6 @@ MUST_CHECK bool start_group_read(rd_kafka_t *admin, const struct config *config,
  * where. The job no longer needs the group, so one that can't be read counts as behind. */
 bool start_group_is_ahead(rd_kafka_t *admin, const struct config *config,
                           const struct group_offset *next, size_t count, struct err *why);
-
-/* The same for the ledger of a job that isn't shared, as a warning. ERR_DECISION instead if the job
- * has had no batch: a new ledger then duplicates nothing. Accepts settings without a group. */
-MUST_CHECK bool start_group_check_ledger(rd_kafka_t *admin, const struct config *config,
-                                         struct ledger *ledger, struct err *err);
 
 /* A new job's own group has only another program's offsets. ERR_DECISION: that program may have
  * filled the job's database, and the settings don't say where to begin. */

@@ -46,6 +46,7 @@ has() {
     diff - <(grep -v '^#' job.conf) <<'END'
 job.name = shop
 input.start = group:connect-shop
+input.start.takeover = true
 output.database = postgresql://loader@localhost:5432/copy
 input.topics = ^(shop\.public\..*)$
 output.table = {table}

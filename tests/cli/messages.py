@@ -53,12 +53,13 @@ RELAYED: dict[str, list[str | None]] = {
     "output_table_source.c": ["may differ from its source now"] * 2,
     "patterns.c": ["isn't there any more"],
     "postgres.c": ["PostgreSQL doesn't answer"],
+    "second_writer.c": ["both read the records between"],
     "sink.c": [None],  # --from-connect repeats the comments that it prints
     "slow_fetch_probe.c": [None],  # why a spare consumer is missing
-    "start_group.c": ["both read the records between"],
     "takeover_member.c": ["both read the records between"],
     "target.c": ["gives the topics ... the same table"],
     "topic_pause.c": [None],  # the ledger's error
+    "topics_inputs.c": ["both read the records between"],
     "topics_definition.c": ["isn't there: the job goes on"],
 }
 RELAYS = re.compile(r"(%s|\W|input|waiting)*$|%s: %s; trying again%s|%s.* Signs of drift", re.I)
@@ -68,7 +69,7 @@ SHARED = {
     "isn't there": 2, "waiting for it for": 2, "a transaction is open": 3, "set aside": 5,
     "nothing came": 2, "take each other's place": 2, "may differ from its source now": 2,
     "became the default": 3, "gets Debezium's placeholder": 2, "a recovery would then stop": 2,
-    "both read the records between": 2, "carries out no rules": 2, "its WAL": 2, "no thread": 2,
+    "both read the records between": 3, "carries out no rules": 2, "its WAL": 2, "no thread": 2,
     "with a new producer": 2, "the service manager": 3, "has no effect": 5, "should be below": 2,
     "the first batch of this new ledger": 2, "belongs to the value": 2, "is new and empty": 2,
     "The key counts": 2,

@@ -91,7 +91,7 @@ static bool offsets_find_shared(struct survey *survey, int64_t *waiting_out, str
     return true;
 }
 
-/* A connector that has gone on in the same tables must not be set back. */
+/* A connector that has gone on in the same tables must not be set back (I8, the second writer). */
 static bool offsets_compare_with_group(struct survey *survey, struct err *err)
 {
     const struct config *config = survey->config;

@@ -23,6 +23,7 @@
 #include "ledger/ledger_state.h"
 #include "parts/database/database_columns.h"
 #include "parts/database/database_progress.h"
+#include "parts/database/second_writer.h"
 #include "table/compat.h"
 
 #include <inttypes.h>
@@ -30,6 +31,7 @@
 
 enum {
     PAUSE_MS = 200,
+    WATCH_MS = 60000,
     TRANSIENT_TRIES_MAX = 10, /* tries after postgres_may_be_transient */
 };
 
@@ -329,6 +331,37 @@ bool database_prepare(struct database *database, struct err *err)
             ledger_database_load(database->job->runtime.ledger, &database->written, staged, err));
 }
 
+bool database_check_group(struct runtime *runtime, struct err *err)
+{
+    struct patience patience = loop_patience(&runtime->loop, -1);
+
+    return second_writer_check_ledger(runtime->admin[SIDE_INPUTS], runtime->config, runtime->ledger,
+                                      &patience, err);
+}
+
+bool database_watch_group(struct database *database, struct err *err)
+{
+    struct shared_offsets held = {0};
+    struct runtime *runtime;
+    bool ok;
+
+    if (database == NULL || !second_writer_is_watched(database->job->runtime.config) ||
+        (clock_monotonic_ms() < database->watch_ms &&
+         database->watched_inputs == database->job->topics.inputs.count)) {
+        return true;
+    }
+    runtime = &database->job->runtime;
+    database->watch_ms = clock_monotonic_ms() + WATCH_MS;
+    database->watched_inputs = database->job->topics.inputs.count;
+    if (!database->is_shared) {
+        return database_check_group(runtime, err);
+    }
+    database_list_held(database, &held);
+    ok = second_writer_check_shared(runtime->admin[SIDE_INPUTS], runtime->config, &held, err);
+    shared_offsets_deinit(&held);
+    return ok;
+}
+
 static bool database_create(struct database *database, void *arg, struct err *err)
 {
     struct database_columns columns = database_columns(database);
@@ -343,6 +376,11 @@ bool database_run_ddl(struct job *job, struct err *err)
     struct database *database = job->database;
     struct patience patience = stage_patience(job);
 
+    if (!second_writer_check_tables(job->runtime.admin[SIDE_INPUTS],
+                                    output_table_targets(job->pipeline->table), &job->topics.inputs,
+                                    err)) {
+        return false;
+    }
     postgres_wait_with(database->postgres, patience);
     return database->is_shared
                ? database_try(database, database_create, NULL, err)

@@ -22,6 +22,7 @@ struct database;
 struct group_offset;
 struct job;
 struct retry_source;
+struct runtime;
 
 /* Doesn't connect. NULL without the setting. */
 struct database *database_new(struct job *job);
@@ -35,6 +36,13 @@ MUST_CHECK bool database_prepare(struct database *database, struct err *err);
  * database is away, that is left to database_prepare. ERR_SETTINGS: the mapping moves what is
  * filled, or other members have another. */
 MUST_CHECK bool database_before_joining(struct database *database, struct err *err);
+
+/* As second_writer_check_ledger, at the start of a job that isn't shared. It needs no database. */
+MUST_CHECK bool database_check_group(struct runtime *runtime, struct err *err);
+
+/* I8, the second writer: looks at the group of input.start, at the first call, when the job has new
+ * partitions, and every minute. ERR_DECISION: that group has read on. Accepts NULL. */
+MUST_CHECK bool database_watch_group(struct database *database, struct err *err);
 
 /* After output_table_needs_ddl: creates the tables and columns that the records ask for. */
 MUST_CHECK bool database_run_ddl(struct job *job, struct err *err);

@@ -9,6 +9,8 @@
 
 #include <stdlib.h>
 
+enum { RETRY_MS = 500 };
+
 struct database_admin {
     const struct config *config;
     struct postgres *postgres;
@@ -124,7 +126,6 @@ static bool admin_find_input(struct database_admin *admin, const char *topic, bo
 bool database_has_input(const struct config *config, const char *topic,
                         const struct patience *patience, bool *has_out, struct err *err)
 {
-    enum { RETRY_MS = 500 };
     struct database_admin *admin = database_admin_new(config, *patience);
     struct wait wait;
     bool ok;
@@ -135,6 +136,25 @@ bool database_has_input(const struct config *config, const char *topic,
     } while (!ok && err->kind == ERR_TEMPORARY && patience->timeout_ms < 0 &&
              wait_pause(&wait, RETRY_MS, err));
     database_admin_free(admin);
+    return ok;
+}
+
+bool database_lacks_batch(const struct config *config, struct ledger *ledger,
+                          const struct patience *patience, bool *lacks_out, struct err *err)
+{
+    struct database_admin *admin = database_admin_new(config, *patience);
+    struct database_progress progress = {0};
+    struct wait wait;
+    bool ok;
+
+    wait_init(&wait, patience);
+    do {
+        ok = database_admin_ask(admin, ledger, true, &progress, err);
+        postgres_disconnect(admin->postgres);
+    } while (!ok && err->kind == ERR_TEMPORARY && patience->timeout_ms < 0 &&
+             wait_pause(&wait, RETRY_MS, err));
+    database_admin_free(admin);
+    *lacks_out = ok && progress.verdict == ROWS_LEVEL;
     return ok;
 }
 

@@ -52,6 +52,11 @@ MUST_CHECK bool database_admin_forget_job(struct database_admin *admin, struct e
 MUST_CHECK bool database_has_input(const struct config *config, const char *topic,
                                    const struct patience *patience, bool *has_out, struct err *err);
 
+/* Likewise. *lacks_out: the database has the ledger's settled batches, but not the staged one. */
+MUST_CHECK bool database_lacks_batch(const struct config *config, struct ledger *ledger,
+                                     const struct patience *patience, bool *lacks_out,
+                                     struct err *err);
+
 /* ---- a shared job ---- */
 
 /* A message, with the database's name. */

@@ -47,6 +47,8 @@ struct database {
     bool is_shared;
     bool is_altered_for_staged;
     bool has_noted_tables;
+    int64_t watch_ms;      /* CLOCK_MONOTONIC: when database_watch_group is due next */
+    size_t watched_inputs; /* how many partitions the job had at its last look */
 
     /* The rest is a member's. */
     struct strlist with_upsert, without_upsert; /* the tables of database_note_upserts */

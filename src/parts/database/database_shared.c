@@ -152,6 +152,7 @@ bool database_acquire(struct database *database, struct group_offset *items, siz
     struct acquiring acquiring = {0};
     bool ok;
 
+    database->watch_ms = 0; /* I8, the second writer: look before these partitions are read */
     for (size_t i = 0; i < count; i++) {
         const struct ledger_input *input =
             topics_inputs_find(&database->job->topics, items[i].topic, items[i].partition);

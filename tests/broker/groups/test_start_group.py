@@ -1,6 +1,8 @@
 """input.start = group:NAME (I6): each kind of job goes on where a connector has stopped."""
 
 import json
+import re
+import shlex
 import subprocess
 
 import pytest
@@ -131,6 +133,7 @@ def test_a_group_that_cannot_tell_is_refused(taker, new_case, topics, kind):
     for offset in 1, 4:
         commit(job, {0: offset})
         assert_refused(job, "outside the log (2 to 3)")
+        assert offset == 4 or "only a commit marker" in job.service.log()
     commit(job, {0: 2})
     job.until_end()
     assert job.written() == REST
@@ -291,3 +294,122 @@ def test_the_way_back_needs_a_stopped_job_and_the_same_topic(taker, topics, kind
     topics("create_topics", topics={job.topic: {"partitions": 3}})
     refused = recover("offsets", job.service.file, "--connect")
     assert (refused.code, refused.text) == (77, "") and "created again" in refused.complaint
+
+
+# I8, the second writer
+
+TAKEOVER = {"input.start.takeover": "true"}
+
+
+def skip_as_advised(job):
+    do(job, "skip", *shlex.split(re.findall(r"--to .* --reason takeover", job.service.log())[-1]))
+
+
+def become_new_job(job):
+    lose_ledger(job.service)
+    job.service.settings.update(dict.fromkeys(("job.name", "group.id"), f"{job.name}-2"))
+
+
+@pytest.mark.parametrize("kind", ["database", "shared_database"])
+def test_a_member_of_the_connectors_group_stops_the_job_and_a_missing_group_does_not(taker, new_case, topics, kind):
+    job = taker(kind)
+    job.service.settings.update(TAKEOVER)
+    job.until_end()
+    topics("delete_group", group=job.connector)
+    job.until_end()
+    other = new_case({"in": 1}, **POD, **{"group.id": job.connector, "output.create.topics": "true"})
+    other.service.start()
+    other.service.await_log("are this process' now")
+    job.feed((None, {"n": 3}), partition=0)
+    job.until_end(77)
+    assert "has members" in job.service.log() and job.written() == REST
+
+
+@pytest.mark.parametrize("way", ["skip", "new job"])
+def test_the_stop_names_what_both_have_written_and_its_ways_on_work(taker, way):
+    job = taker("database")
+    job.service.settings.update(TAKEOVER)
+    job.until_end()
+    commit(job, {2: 2})
+    assert_refused(job, f"may have written offsets 0 to 1 of '{job.topic}'[2]")
+    job.feed((None, {"n": 3}), (None, {"n": 4}), partition=0)
+    commit(job, {0: 4})
+    assert_refused(job, "Give it the offsets")
+    if way == "skip":
+        skip_as_advised(job)
+        del job.service.settings["input.start.takeover"]
+    else:
+        commit(job, way_back(job))
+        become_new_job(job)
+    job.until_end()
+    assert job.written() == sorted([*REST, 4])
+
+
+@pytest.mark.parametrize("way", ["new job", "no setting", "new ledger"])
+def test_a_staged_batch_is_not_delivered_after_the_connector_has_written_it(taker, way):
+    job = taker("database")
+    settings = job.service.settings
+    settings.update({} if way == "new ledger" else TAKEOVER)
+    assert job.service.run(failpoint="database-before-commit:kill") == -9
+    commit(job, {2: 2})
+    assert_refused(job, "has had no batch yet" if way == "new ledger" else "remove input.start.takeover and input.start")
+    assert not job.written() and "--to" not in job.service.log()
+    if way == "new job":
+        become_new_job(job)
+    elif way == "new ledger":
+        lose_ledger(job.service)
+    else:
+        del settings["input.start.takeover"], settings["input.start"]
+    job.until_end()
+    assert job.written() == (REST if way == "no setting" else [2, 22])
+
+
+def test_without_the_setting_a_first_batch_that_the_database_has_is_finished(taker):
+    job = taker("database")
+    assert job.service.run(failpoint="database-after-commit:kill") == -9
+    commit(job, {2: 2})
+    job.until_end()
+    assert job.written() == REST
+
+
+def test_a_shared_job_stops_behind_the_connector(taker):
+    job = taker("shared_database")
+    job.service.settings.update(TAKEOVER)
+    job.until_end()
+    job.feed((None, {"n": 3}), (None, {"n": 4}), partition=0)
+    commit(job, {0: 4})
+    offsets = way_back(job)
+    job.until_end(77)
+    assert "ahead of the job by offsets 3 to 3" in job.service.log()
+    commit(job, offsets)
+    become_new_job(job)
+    job.until_end()
+    assert job.written() == sorted([*REST, 4])
+
+
+@pytest.mark.parametrize("takeover", [True, False])
+def test_a_later_topic_that_the_connector_has_read_is_noticed(taker, topics, takeover):
+    job = taker("database")
+    job.service.settings.update({"input.topics": f"^{job.topic}.*", **(TAKEOVER if takeover else {})})
+    job.until_end()
+    topics("create_topics", topics={f"{job.topic}2": {"partitions": 1}})
+    job.feed((None, {"n": 30}), (None, {"n": 31}), topic="in2")
+    topics("alter_group", group=job.connector, offsets={f"{job.topic}2": {0: 1}})
+    if takeover:
+        job.until_end(77)
+        skip_as_advised(job)
+    job.until_end()
+    assert job.written() == REST + ([31] if takeover else [30, 31])
+    assert ("both read the records between" in job.service.log()) != takeover
+
+
+@pytest.mark.parametrize("kind", ["database", "shared_database"])
+def test_no_table_is_created_for_a_topic_that_the_connector_has_read(taker, database, kind):
+    job = taker(kind)
+    job.service.settings.update({**TAKEOVER, "output.table": "other", "output.create.tables": "true"})
+    job.until_end(77)
+    assert "has read its topic" in job.service.log()
+    assert not database.rows("SELECT 1 FROM pg_tables WHERE tablename = 'other'")
+    job.service.settings["output.table"] = "t"
+    job.until_end()
+    assert job.written() == REST

@@ -223,10 +223,10 @@ def test_the_tables_equal_those_of_a_sink_that_never_stopped(capture, postgres, 
             takeover.await_changes()
             takeover.start_job("database-after-commit:kill")    # the rows are ahead of the settled offsets
             assert takeover.job.wait(WAIT_S_MAX) == -signal.SIGKILL
-            way_back, = takeover.steps("THE WAY BACK")
-            with pytest.raises(subprocess.CalledProcessError):
-                takeover.shell(way_back.partition("\n")[2])     # without finishing the batch
-            takeover.shell(way_back)
+            takeover.shell(*takeover.steps("THE WAY BACK"))
             takeover.await_changes()
         takeover.await_group(f"connect-{name}")
+        takeover.assert_equals_twin()
+        takeover.start_job()    # by mistake, beside the connector
+        assert takeover.job.wait(WAIT_S_MAX) == 77 and "a second writer" in takeover.log_path.read_text()
         takeover.assert_equals_twin()

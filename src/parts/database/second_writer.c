@@ -1,0 +1,309 @@
+/* Where the other group's offset lies in a partition:
+ *
+ *     ── fine ──► began ── both have written ──► next ── only the group has written ──►
+ *
+ * `next` is what the database has, so it lies before a staged batch that the database lacks. */
+#include "parts/database/second_writer.h"
+
+#include "base/advice.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/strbuf.h"
+#include "kafka/group_members.h"
+#include "ledger/ledger_skipped.h"
+#include "parts/database/database_admin.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum { LIST_BYTES_MAX = 400 }; /* a list of partitions ends here, to leave room for the advice */
+
+static const struct patience LOOK = {.timeout_ms = START_GROUP_LOOK_MS};
+
+/* How far the job is. */
+struct position {
+    struct group_offset *next;
+    int64_t *began; /* for each of `next` */
+    size_t count;
+    bool is_shared; /* other processes may have further partitions */
+    bool can_skip;  /* I7, the jump, is possible */
+    bool is_first;  /* no batch has arrived */
+};
+
+/* How the group's offsets differ from that. */
+struct overlap {
+    struct buffer both;  /* the offsets that both have written */
+    struct buffer ahead; /* those that only the group has written, */
+    struct buffer skips; /* … and the options that skip them */
+    bool is_behind;      /* in some partition, the job has written more */
+    bool has_offset;
+};
+
+bool second_writer_is_watched(const struct config *config)
+{
+    return config->start_takeover && config->start_group != NULL;
+}
+
+static void position_add(struct position *position, struct group_offset next, int64_t began)
+{
+    position->next = mem_grow(position->next, position->count + 1, sizeof(*position->next));
+    position->began = mem_grow(position->began, position->count + 1, sizeof(*position->began));
+    position->next[position->count] = next;
+    position->began[position->count++] = began;
+}
+
+static void position_deinit(struct position *position)
+{
+    free(position->next);
+    free(position->began);
+}
+
+/* ---- a watched group ---- */
+
+static void overlap_list(struct buffer *list, const struct group_offset *item, int64_t from,
+                         int64_t until)
+{
+    if (from < until && list->size < LIST_BYTES_MAX) {
+        strbuf_list(list, ", ", "%" PRId64 " to %" PRId64 " of '%s'[%" PRId32 "]", from, until - 1,
+                    item->topic, item->partition);
+        if (list->size >= LIST_BYTES_MAX) {
+            strbuf_add(list, ", and maybe more");
+        }
+    }
+}
+
+static struct overlap overlap_find(rd_kafka_t *admin, const char *group,
+                                   const struct position *position)
+{
+    struct group_offset *items = mem_array(position->count, sizeof(*items));
+    struct overlap overlap = {0};
+    struct err ignored;
+    bool ok;
+
+    for (size_t i = 0; i < position->count; i++) {
+        items[i] = position->next[i];
+    }
+    ok = group_offsets_read(admin, group, OFFSETS_AS_THEY_ARE, items, position->count, &LOOK,
+                            &ignored);
+    for (size_t i = 0; ok && i < position->count; i++) {
+        const int64_t theirs = items[i].offset;
+        const int64_t began = position->began[i];
+        const int64_t next = position->next[i].offset;
+
+        overlap.has_offset |= theirs >= 0;
+        overlap.is_behind |= theirs < next && next > 0;
+        if (theirs <= began) {
+            continue;
+        }
+        overlap_list(&overlap.both, &items[i], began, theirs < next ? theirs : next);
+        overlap_list(&overlap.ahead, &items[i], next, theirs);
+        if (theirs > next) {
+            strbuf_add(&overlap.skips, " --to '%s[%" PRId32 "]=%" PRId64 "'", items[i].topic,
+                       items[i].partition, theirs);
+        }
+    }
+    free(items);
+    return overlap;
+}
+
+/* Names only the ways on that work in this position, and write nothing more twice. */
+static void overlap_advise(const struct overlap *overlap, const struct position *position,
+                           struct buffer *text)
+{
+    if (overlap->ahead.size == 0) {
+        strbuf_add(text, "If the connector fills the same tables, delete it, and check those rows. "
+                         "To go on, remove "
+                         "input.start.takeover");
+        return;
+    }
+    strbuf_add(text,
+               "If the group fills other tables, or the job shall write these records too, remove "
+               "input.start.takeover%s. Otherwise keep the connector stopped. ",
+               position->is_first ? " and input.start" : "");
+    if (overlap->is_behind || position->is_shared) {
+        strbuf_add(text, "Give it the offsets that this prints, as in oncesink-jdbc(7): %s. ",
+                   advice_command("offsets --connect").text);
+    }
+    strbuf_add(text,
+               "Then take over with a new job: change job.name, and any group.id and ledger.path");
+    if (position->can_skip && overlap->skips.size < LIST_BYTES_MAX) {
+        strbuf_add(text, ". Or keep this job%s, and run: %s%s --reason takeover --yes",
+                   overlap->both.size > 0 ? ", delete the connector, remove input.start.takeover"
+                                          : "",
+                   advice_command("skip").text, strbuf_text(&overlap->skips));
+    }
+}
+
+static bool position_check_watched(rd_kafka_t *admin, const struct config *config,
+                                   const struct position *position, struct err *err)
+{
+    struct overlap overlap = overlap_find(admin, config->start_group, position);
+    struct buffer text = {0};
+    enum group_use use;
+    struct err ignored;
+    const bool has_members = group_members_ask_use(admin, config->start_group, overlap.has_offset,
+                                                   &LOOK, &use, &ignored) &&
+                             use == GROUP_USE_MEMBERS;
+    const bool ok = !has_members && overlap.both.size == 0 && overlap.ahead.size == 0;
+
+    if (overlap.both.size > 0) {
+        strbuf_add(&text, "Both it and the job may have written offsets %s. ",
+                   strbuf_text(&overlap.both));
+    }
+    if (overlap.ahead.size > 0) {
+        strbuf_add(&text, "It is ahead of the job by offsets %s. ", strbuf_text(&overlap.ahead));
+    }
+    if (!ok && position->is_shared) {
+        strbuf_add(&text, "Both may have written all offsets from the takeover up to the job's. ");
+    }
+    if (has_members) {
+        strbuf_add(&text, "Stop or delete the connector, then start again. If the group fills "
+                          "other tables, remove input.start.takeover");
+    } else if (!ok) {
+        overlap_advise(&overlap, position, &text);
+    }
+    if (!ok) {
+        err_set(err, ERR_DECISION, 0, "the tables have a second writer: group '%s' %s. %s",
+                config->start_group, has_members ? "has members" : "has read on",
+                strbuf_text(&text));
+    }
+    buffer_deinit(&text);
+    buffer_deinit(&overlap.both);
+    buffer_deinit(&overlap.ahead);
+    buffer_deinit(&overlap.skips);
+    return ok;
+}
+
+bool second_writer_check_shared(rd_kafka_t *admin, const struct config *config,
+                                const struct shared_offsets *held, struct err *err)
+{
+    struct position position = {.is_shared = true};
+    bool ok;
+
+    for (size_t i = 0; i < held->count; i++) {
+        const struct shared_offset *row = &held->items[i];
+        const struct group_offset next = {
+            .topic = row->topic, .partition = row->partition, .offset = row->next_offset};
+
+        position_add(&position, next, next.offset); /* nothing stores where a shared job began */
+    }
+    ok = position_check_watched(admin, config, &position, err);
+    position_deinit(&position);
+    return ok;
+}
+
+bool second_writer_check_tables(rd_kafka_t *admin, const struct targets *targets,
+                                const struct ledger_inputs *inputs, struct err *err)
+{
+    const struct config *config = targets->config;
+    bool ok = true;
+
+    if (!second_writer_is_watched(config) || !config->table.create_tables) {
+        return true;
+    }
+    for (size_t t = 0; ok && t < targets->count; t++) {
+        const struct target *target = targets->items[t];
+        struct position zero = {0};
+        struct err ignored;
+
+        for (size_t i = 0; target->needs_ddl && target->def == NULL && i < inputs->count; i++) {
+            const struct group_offset first = {.topic = inputs->items[i].topic,
+                                               .partition = inputs->items[i].partition};
+
+            if (strlist_has(&target->topics, first.topic)) {
+                position_add(&zero, first, 0);
+            }
+        }
+        if (start_group_is_ahead(admin, config, zero.next, zero.count, &ignored)) {
+            ok = err_set(err, ERR_DECISION, 0,
+                         "the database has no table %s, though group '%s' has read its topic: the "
+                         "connector's table may have another name. Check output.table and "
+                         "output.database. To begin a new table without the earlier records, "
+                         "create it, or remove input.start.takeover",
+                         target->name, config->start_group);
+        }
+        position_deinit(&zero);
+    }
+    return ok;
+}
+
+/* ---- a job that isn't shared ---- */
+
+static bool position_check_unwatched(rd_kafka_t *admin, const struct config *config,
+                                     const struct position *position, struct err *err)
+{
+    struct err why;
+
+    if (!start_group_is_ahead(admin, config, position->next, position->count, &why)) {
+        return true;
+    }
+    if (position->is_first) {
+        return err_set(err, ERR_DECISION, 0,
+                       "%s. The job has had no batch yet. To begin at the group's offsets, move "
+                       "its ledger %s away. To read these records, set input.start = earliest",
+                       why.text, config->ledger_path);
+    }
+    log_warning("%s", why.text);
+    return true;
+}
+
+/* Fills a zero position, which borrows the topics of `inputs`. */
+static bool position_load(struct position *position, const struct config *config,
+                          struct ledger *ledger, const struct ledger_inputs *inputs,
+                          const struct patience *patience, struct err *err)
+{
+    struct ledger_skipped skipped = {0};
+    struct batch batch = {0};
+    bool in_doubt = false;
+    bool is_lacking = false;
+    bool is_anew = false;
+    bool ok = ledger_has_begun_anew(ledger, &is_anew, err) &&
+              ledger_skipped_load(ledger, &skipped, err) &&
+              ledger_unsettled(ledger, &batch, &in_doubt, err);
+
+    if (ok && in_doubt && batch.is_staged && config->database != NULL) {
+        ok = database_lacks_batch(config, ledger, patience, &is_lacking, err);
+    }
+    for (size_t i = 0; ok && i < inputs->count; i++) {
+        const struct ledger_input *input = &inputs->items[i];
+        const int64_t range =
+            is_lacking ? batch_find_range(&batch, input->topic, input->partition) : -1;
+        const struct group_offset next = {.topic = input->topic,
+                                          .partition = input->partition,
+                                          .offset = range < 0 ? input->next_offset
+                                                              : batch.ranges[range].from};
+        const int64_t began = input->began_offset < 0 ? next.offset : input->began_offset;
+
+        if (strlist_has(&config->input_topics, input->topic)) {
+            position_add(position, next,
+                         ledger_skipped_pass(&skipped, input->topic, input->partition, began));
+        }
+    }
+    position->can_skip = !in_doubt;
+    position->is_first = !is_anew && ledger_identity(ledger)->batch == (is_lacking ? 1 : 0);
+    ledger_skipped_deinit(&skipped);
+    batch_deinit(&batch);
+    return ok;
+}
+
+bool second_writer_check_ledger(rd_kafka_t *admin, const struct config *config,
+                                struct ledger *ledger, const struct patience *patience,
+                                struct err *err)
+{
+    struct ledger_inputs inputs = {0};
+    struct position position = {0};
+    bool ok;
+
+    if (config->start_group == NULL) {
+        return true;
+    }
+    ok = ledger_inputs_load(ledger, &inputs, err) &&
+         position_load(&position, config, ledger, &inputs, patience, err);
+    if (ok && position.count > 0) {
+        ok = config->start_takeover ? position_check_watched(admin, config, &position, err)
+                                    : position_check_unwatched(admin, config, &position, err);
+    }
+    position_deinit(&position);
+    ledger_inputs_deinit(&inputs);
+    return ok;
+}
