@@ -169,7 +169,7 @@ int commands_run(const struct commands *commands, int argc, char **argv)
     refuse_mistyped(commands->program, NULL, argc < 2 ? argc : 2, argv);
     argp_parse(&argp, argc, argv, ARGP_IN_ORDER, NULL, &choice);
     if (choice.command == NULL) {
-        printf("Examples:\n%s", commands->examples);
+        fputs(commands->examples, stdout); /* a screen has no line left for their heading */
         print_commands(commands, stdout);
         printf("More: %s help COMMAND, man %s\n", commands->program, commands->program);
         return 0;
