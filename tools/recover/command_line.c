@@ -82,7 +82,7 @@ static const struct {
       0}},
     {TAKES_RECORDS,
      {"assume", 'a', "delivered|missing", 0,
-      "Whether the database has the rows of records that a lost ledger may have retried; without "
+      "Whether the database has the rows that a lost ledger may have retried; without "
       "this, delivered",
       0}},
     {TAKES_RECORD, {"reason", 'w', "TEXT", 0, "Why it is given up; the ledger keeps this", 0}},
