@@ -210,6 +210,8 @@ def test_the_tables_equal_those_of_a_sink_that_never_stopped(capture, postgres, 
         takeover.translate()
         with takeover.load():
             takeover.await_changes()
+            takeover.await_group(f"connect-{name}")
+            takeover.shell(takeover.steps("Rehearse")[0])
             takeover.stop_connector()
             takeover.shell(*takeover.steps("Check"))
             takeover.start_job()

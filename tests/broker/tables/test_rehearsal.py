@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 
+from manual import blocks
 from service import program
 
 ORDERS = """CREATE TABLE t (id int PRIMARY KEY, n int UNIQUE, at timestamptz, note varchar(5));
@@ -85,6 +86,14 @@ def test_it_finds(taker, change, settings, finding):
     assert finding in rehearse(taker(ORDERS + change, RECORDS), 77, *settings)
 
 
+def test_the_guide_shows_what_it_prints(taker):
+    job = taker("""CREATE TABLE orders (id int PRIMARY KEY, paid timestamp); INSERT INTO orders
+                   SELECT n, CASE WHEN n % 4 > 0 THEN timestamp '2026-03-01 11:00' END FROM generate_series(1, 300) n""",
+                [({"id": n}, {"id": n, "paid": 1772359200000 if n % 4 else None}) for n in range(1, 301)])
+    said = rehearse(job, 77, "output.table=orders").replace(f"{job.name}-in", "orders")
+    assert blocks("oncesink-jdbc.7", "Rehearse")[1] in said
+
+
 def test_a_row_that_changes_during_the_lookup_does_not_count(taker, database):
     job = taker(ORDERS, RECORDS)
     with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -153,3 +162,4 @@ def test_both_checks_tell_of_records_in_another_format(taker):
     job = taker("CREATE TABLE t AS SELECT 1 AS id", [(None, "\0\0\0\0\1\2")])
     assert "! a bad record: value: begins with a schema registry's id" in rehearse(job, 77)
     assert "? the job can't read 1 of the 1 newest" in rehearse(job, 0, check="brokers")
+    assert "! the job can't read" in rehearse(job, 77, "input.start.takeover=true", check="brokers")
