@@ -40,9 +40,10 @@ struct rehearsal {
     struct expected *rows;
     size_t count;
     size_t records;
-    size_t unchecked;   /* records whose effect no lookup shows */
-    bool *is_written;   /* for each column: some record of the sample has it */
-    struct arena texts; /* of the cells and keys */
+    size_t unchecked;     /* records whose effect no lookup shows */
+    bool ignores_deletes; /* of the sample */
+    bool *is_written;     /* for each column: some record of the sample has it */
+    struct arena texts;   /* of the cells and keys */
     struct finding findings[FINDINGS_MAX];
     size_t finding_count;
 };
@@ -302,6 +303,7 @@ void rehearsal_add(void *arg, const struct change *change, const struct row *row
     }
     if (row->op == ROW_SKIP || (row->op != ROW_WRITE && row->key == NULL)) {
         rehearsal->unchecked++;
+        rehearsal->ignores_deletes |= row->is_ignored;
         rehearsal_discard(rehearsal, change, row);
     } else if (row->op != ROW_WRITE) { /* the new key of a move gets a record of its own */
         rehearsal_delete(rehearsal, row->key, row->op == ROW_REPLACE ? row->others : row->cells,
@@ -540,6 +542,9 @@ size_t rehearsal_report(struct rehearsal *rehearsal, struct check *check)
     if (has_inserts && rehearsal->def->key_count > 0) {
         check_warn(check, "the job only inserts, so the table refuses a key that comes again. If "
                           "the old sink updates rows, set output.table.key");
+    }
+    if (rehearsal->ignores_deletes) {
+        check_warn(check, "not checked: whether the old sink ignores deletes, as the job would");
     }
     if (discarded > 0) {
         check_warn(check, "not checked: rows that later records change (%zu)", discarded);

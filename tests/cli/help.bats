@@ -49,11 +49,11 @@ wrong_lines() { grep -oP ': job.conf:\K\d+' <<<"$output" | xargs; }
 
 @test "the examples work, as far as they can without Kafka" {
     echo -1 30000,10000 >load
-    oncesink-simulate -h | sed -n 2,4p | bash -e
+    oncesink-simulate -h | sed -n 1,3p | bash -e
     [ -s run.svg ]
     oncesinkd -h | sed -n '2{s/HOST/127.0.0.1:1/; s/--until-end/--init/p}' | bash -e
     [ -s clicks.db ]
-    oncesink-recover -h | sed -n '2s/HOST/127.0.0.1:1/p' | bash -e | grep clicks
+    oncesink-recover -h | sed -n '1s/HOST/127.0.0.1:1/p' | bash -e | grep clicks
 }
 
 @test "--help begins with what the manual says the program does" {

@@ -172,8 +172,11 @@ static void tell_inputs_and_tables(const struct restarting *it)
     if (it->survey->config->start_group != NULL) {
         answer_add(&it->survey->answer,
                    "The job begins at the oldest records, not at the offsets of group '%s'. So it "
-                   "also reads what that group has read.",
-                   it->survey->config->start_group);
+                   "also reads what that group has read.%s",
+                   it->survey->config->start_group,
+                   it->survey->config->start_takeover
+                       ? " Remove input.start.takeover before you start the job."
+                       : "");
     }
     if (it->survey->config->start == CONFIG_START_LATEST) {
         answer_add(&it->survey->answer,

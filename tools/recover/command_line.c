@@ -120,8 +120,7 @@ static const struct {
     {TAKES_CONNECT, {"connect", KEY_CONNECT, NULL, 0, "As the body of Kafka Connect's PATCH", 0}},
     /* Scripts may have this prefix of --table, which --to would make ambiguous. */
     {TAKES_JUMP, {"t", KEY_TABLE, "NAME", OPTION_HIDDEN, NULL, 0}},
-    /* The same for --assume and --accept-loss, beside --append. They come last, or --help would
-     * take their letters from the real options. */
+    /* The same for --assume and --accept-loss, beside --append. */
     {TAKES_ASSUME | TAKES_RECORDS, {"a", 'a', "delivered|missing", OPTION_HIDDEN, NULL, 0}},
     {TAKES_ACCEPT_LOSS, {"a", 'l', NULL, OPTION_HIDDEN, NULL, 0}},
 };

@@ -77,14 +77,17 @@ static struct overlap overlap_find(rd_kafka_t *admin, const char *group,
 {
     struct group_offset *items = mem_array(position->count, sizeof(*items));
     struct overlap overlap = {0};
-    struct err ignored;
+    struct err trouble;
     bool ok;
 
     for (size_t i = 0; i < position->count; i++) {
         items[i] = position->next[i];
     }
     ok = group_offsets_read(admin, group, OFFSETS_AS_THEY_ARE, items, position->count, &LOOK,
-                            &ignored);
+                            &trouble);
+    if (!ok) {
+        log_warning("cannot look for a second writer in group '%s': %s", group, trouble.text);
+    }
     for (size_t i = 0; ok && i < position->count; i++) {
         const int64_t theirs = items[i].offset;
         const int64_t began = position->began[i];
@@ -261,7 +264,9 @@ static bool position_load(struct position *position, const struct config *config
               ledger_skipped_load(ledger, &skipped, err) &&
               ledger_unsettled(ledger, &batch, &in_doubt, err);
 
-    if (ok && in_doubt && batch.is_staged && config->database != NULL) {
+    /* A job that doesn't watch the group needs PostgreSQL's answer only for its first batch. */
+    if (ok && in_doubt && batch.is_staged && config->database != NULL &&
+        (config->start_takeover || batch.number == 1)) {
         ok = database_lacks_batch(config, ledger, patience, &is_lacking, err);
     }
     for (size_t i = 0; ok && i < inputs->count; i++) {

@@ -86,6 +86,11 @@ def test_it_finds(taker, change, settings, finding):
     assert finding in rehearse(taker(ORDERS + change, RECORDS), 77, *settings)
 
 
+def test_an_ignored_delete_of_an_older_row_is_named(taker):
+    job = taker(ORDERS, [order(1, 11), RECORDS[-1]])
+    assert "whether the old sink ignores deletes" in rehearse(job, 0, "output.table.deletes=ignore")
+
+
 def test_the_guide_shows_what_it_prints(taker):
     job = taker("""CREATE TABLE orders (id int PRIMARY KEY, paid timestamp); INSERT INTO orders
                    SELECT n, CASE WHEN n % 4 > 0 THEN timestamp '2026-03-01 11:00' END FROM generate_series(1, 300) n""",
