@@ -129,22 +129,30 @@ bool postgres_offset_read(struct postgres *postgres, const char *job,
     return ok;
 }
 
-bool postgres_offset_note_upsert(struct postgres *postgres, const char *job, const char *table,
-                                 bool has_upsert, struct err *err)
+bool postgres_offset_note_upserts(struct postgres *postgres, const char *job,
+                                  const struct strlist *tables, bool has_upsert, struct err *err)
 {
+    const char *merged = has_upsert ? UPSERTS_SQL " || notes" : "notes || " UPSERTS_SQL;
     char *name = postgres_quote_text(job);
-    char *quoted = postgres_quote_text(table);
-    bool ok = postgres_run(
+    struct buffer list = {0};
+    bool ok;
+
+    for (size_t i = 0; i < tables->count; i++) {
+        char *quoted = postgres_quote_text(tables->items[i]);
+
+        strbuf_list(&list, ", ", "%s", quoted);
+        free(quoted);
+    }
+    ok = postgres_run(
         postgres,
         mem_print(POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
-                  "UPDATE oncesink_job SET offsets = jsonb_set(offsets, '{upserts}', " UPSERTS_SQL
-                  " || jsonb_build_object(name, has)) FROM (VALUES (%s, %s)) n (name, has) "
+                  "UPDATE oncesink_job SET offsets = jsonb_set(offsets, '{upserts}', %s) FROM "
+                  "(SELECT jsonb_object_agg(t, %s) AS notes FROM unnest(ARRAY[%s]) t) n "
                   "WHERE job = %s AND jsonb_typeof(offsets) = 'object' "
-                  "AND coalesce((" UPSERTS_SQL " ->> name)::boolean < has, true); COMMIT",
-                  quoted, has_upsert ? "true" : "false", name),
+                  "AND (%s) <> " UPSERTS_SQL "; COMMIT",
+                  merged, has_upsert ? "true" : "false", strbuf_text(&list), name, merged),
         err);
-
-    free(quoted);
+    buffer_deinit(&list);
     free(name);
     return ok;
 }

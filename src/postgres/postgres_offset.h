@@ -45,10 +45,11 @@ MUST_CHECK bool postgres_offset_begin(struct postgres *postgres, const char *job
                                       const struct shared_offsets *partitions,
                                       struct postgres_xact_start *begun_out, struct err *err);
 
-/* Notes in the job's row whether the table has had an upsert (table/near_miss.h), in a transaction
- * of its own. A note never goes from true to false. */
-MUST_CHECK bool postgres_offset_note_upsert(struct postgres *postgres, const char *job,
-                                            const char *table, bool has_upsert, struct err *err);
+/* Notes in the job's row whether one or more tables have had an upsert (table/near_miss.h), in a
+ * transaction of its own. A note never goes from true to false. */
+MUST_CHECK bool postgres_offset_note_upserts(struct postgres *postgres, const char *job,
+                                             const struct strlist *tables, bool has_upsert,
+                                             struct err *err);
 
 /* Reads that note. Release 0.6 and jobs that run alone write none. So without a note, it is true if
  * the job `had_batch`, and an offset of the table's topics isn't 0. */

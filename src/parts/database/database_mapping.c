@@ -198,9 +198,9 @@ static bool database_note_upsert(struct database *database, struct target *targe
         return true;
     }
     if ((!has_upsert && !database_ask_upsert(database, target, err)) ||
-        !postgres_offset_note_upsert(database->postgres, database->job->runtime.config->job_name,
-                                     target->name, has_upsert || target->near_miss.has_shared_batch,
-                                     err)) {
+        !postgres_offset_note_upserts(database->postgres, database->job->runtime.config->job_name,
+                                      &(struct strlist){.items = &target->name, .count = 1},
+                                      has_upsert || target->near_miss.has_shared_batch, err)) {
         return false;
     }
     strlist_add(noted, mem_text(target->name));
@@ -211,11 +211,26 @@ bool database_note_upserts(struct database *database, const struct shared_offset
                            struct err *err)
 {
     struct targets *targets = output_table_targets(database->job->pipeline->table);
+    struct strlist first = {0}; /* tables with this process's first upsert: one query for all */
     bool ok = true;
 
     for (size_t i = 0; ok && targets != NULL && i < ranges->count; i++) {
-        ok = database_note_upsert(database, targets_find(targets, ranges->items[i].topic), err);
+        struct target *target = targets_find(targets, ranges->items[i].topic);
+
+        if (!target->warnings.has_batch) {
+            ok = database_note_upsert(database, target, err);
+        } else if (!strlist_has(&database->with_upsert, target->name) &&
+                   !strlist_has(&first, target->name)) {
+            strlist_add(&first, mem_text(target->name));
+        }
     }
+    ok = ok && (first.count == 0 || postgres_offset_note_upserts(
+                                        database->postgres, database->job->runtime.config->job_name,
+                                        &first, true, err));
+    for (size_t i = 0; ok && i < first.count; i++) {
+        strlist_add(&database->with_upsert, mem_text(first.items[i]));
+    }
+    strlist_deinit(&first);
     return ok;
 }
 
