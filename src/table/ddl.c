@@ -399,6 +399,7 @@ static char *ddl_column_type(struct ddl_column column, const struct table_def *d
         }
         column.is_mixed = false;
     }
+    /* cppcheck-suppress returnDanglingLifetime ; the text is on the heap */
     return dialect->type_for(&column);
 }
 
