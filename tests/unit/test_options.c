@@ -136,7 +136,7 @@ static void bad_usage_is_named(void **state)
     assert_bad(ARGS("f", "--check", "--wrong=1"), "--wrong=1");
     assert_bad(ARGS("-q", "f"), "-q");
     assert_bad(ARGS("-Vq", "f"), "-Vq");
-    assert_bad(ARGS("--check=1", "f"), "=brokers, not 1");
+    assert_bad(ARGS("--check=1", "f"), "=rows, not 1");
     assert_bad(ARGS("f", "--set"), "--set");
     assert_bad(ARGS("f", "-X"), "-X");
     assert_bad(ARGS("f", "--set", "novalue"), "novalue");
