@@ -311,7 +311,7 @@ static bool loop(struct job *job, struct err *err)
     while (!done) {
         bool ok;
 
-        if (!database_watch_group(job->database, err)) {
+        if (job->database != NULL && !database_watch_group(job->database, err)) {
             return false;
         }
         ok = job->active.phase == PHASE_IDLE
