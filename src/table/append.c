@@ -14,7 +14,7 @@ void append_define(struct table_def *def, const struct table_settings *settings)
             def->parts[FROM_RAW] = column;
         }
         /* These warnings tell of lost values. WARN_OF_RAW takes their place. */
-        column->warned |= 1U << WARN_OF_GUESS | 1U << WARN_OF_NAME;
+        column->warned |= 1ULL << WARN_OF_GUESS | 1ULL << WARN_OF_NAME;
     }
 }
 

@@ -24,7 +24,7 @@ struct appending {
 
 /* A query of the columns misses such a value, so the log tells of it, once for each `warned`. */
 static void appending_need_raw(struct appending *appending, const char *subject, const char *why,
-                               unsigned *warned)
+                               uint64_t *warned)
 {
     const struct table_def *def = appending->builder->def;
 

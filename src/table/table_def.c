@@ -216,7 +216,7 @@ void table_def_inherit(struct table_def *def, const struct table_def *old)
     *def->warnings = *old->warnings;
     *old->warnings = (struct copy_warnings){0};
     def->renewal_ms = old->renewal_ms;
-    def->warned = old->warned & ~(1U << WARN_OF_EMPTY); /* a new column may stay empty, too */
+    def->warned = old->warned & ~(1ULL << WARN_OF_EMPTY); /* a new column may stay empty, too */
     for (size_t i = 0; i < def->count; i++) {
         struct column *column = &def->columns[i];
         const struct column *before = table_def_column(old, column->name, column->name_size, i);
@@ -237,10 +237,10 @@ void table_def_renew_warnings(struct table_def *def, int64_t now_ms)
         return;
     }
     def->renewal_ms = now_ms + HOUR_MS;
-    def->warned &= ~(1U << WARN_OF_OLD_KEY | 1U << WARN_OF_ZERO_KEY | 1U << WARN_OF_NO_ROW |
-                     1U << WARN_OF_REPEAT | 1U << WARN_OF_DUPLICATES | 1U << WARN_OF_RETRY);
+    def->warned &= ~(1ULL << WARN_OF_OLD_KEY | 1ULL << WARN_OF_ZERO_KEY | 1ULL << WARN_OF_NO_ROW |
+                     1ULL << WARN_OF_REPEAT | 1ULL << WARN_OF_DUPLICATES | 1ULL << WARN_OF_RETRY);
     for (size_t i = 0; i < def->count; i++) {
-        def->columns[i].warned &= ~(1U << WARN_OF_NULL);
+        def->columns[i].warned &= ~(1ULL << WARN_OF_NULL);
     }
 }
 

@@ -96,7 +96,7 @@ struct column {
 
     /* What the job has seen so far. */
     bool has_field;      /* some record had a field of this name */
-    unsigned warned;     /* for warn_once */
+    uint64_t warned;     /* for warn_once */
     uint64_t field_hash; /* of its field's whole name, if that may be truncated; 0 = none came */
 };
 
@@ -172,7 +172,7 @@ struct table_def {
     bool has_whole_keys;  /* SQLite's: its only key column has keys such as {"id":1} */
     bool
         may_replace_columns; /* SQLite's: the user's SQL doesn't define it, and it has no trigger */
-    unsigned warned;         /* for warn_once */
+    uint64_t warned;         /* for warn_once */
     int64_t renewal_ms;      /* for table_def_renew_warnings */
     struct copy_warnings *warnings; /* a pointer, so that a const table_def can get more */
     struct serial_key *serial_keys; /* SERIAL_KEYS_KEPT recent ones, for warn_of_serial; or NULL */
@@ -218,19 +218,19 @@ enum warning {
     WARN_OF_MIXED,       /* the mapping gives one column to fields of different records */
     WARNING_KINDS,
 };
-_Static_assert(WARNING_KINDS <= 32, "each warning is a bit of an unsigned");
+_Static_assert(WARNING_KINDS <= 64, "each warning is a bit of `warned`");
 
-static inline bool was_warned(unsigned warned, enum warning warning)
+static inline bool was_warned(uint64_t warned, enum warning warning)
 {
-    return (warned & 1U << warning) != 0;
+    return (warned & 1ULL << warning) != 0;
 }
 
 /* True the first time: log it now. */
-static inline bool warn_once(unsigned *warned, enum warning warning)
+static inline bool warn_once(uint64_t *warned, enum warning warning)
 {
     bool is_first = !was_warned(*warned, warning);
 
-    *warned |= 1U << warning;
+    *warned |= 1ULL << warning;
     return is_first;
 }
 
