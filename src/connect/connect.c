@@ -337,6 +337,7 @@ static void translate_key(struct sink *sink)
     }
     /* Also for inserts: the sinks write a null as NULL, and not as the column's default. */
     sink_set(sink, "insert.mode", "output.table.upsert", "merge");
+    sink_set(sink, "connector.class", "output.table.rules", "jdbc");
 }
 
 static void translate_deletes(struct sink *sink)

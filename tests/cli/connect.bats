@@ -53,6 +53,7 @@ output.table = {table}
 output.table.names = lower
 output.table.key = key
 output.table.upsert = merge
+output.table.rules = jdbc
 output.table.deletes = apply
 output.table.exclude = größe, users.pin
 output.create.tables = true
