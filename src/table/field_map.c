@@ -106,6 +106,15 @@ static bool field_map_needs(const struct field_map *map, const char *name)
                          (size_t)(column - def->columns));
 }
 
+/* output.table.include needn't name a field whose column is needed. */
+static bool field_map_leaves_out(const struct field_map *map, const char *field, const char *column)
+{
+    if (field_map_needs(map, column) || strcmp(field, CHANGE_DELETED_FIELD) == 0) {
+        return mapping_lists(&map->scope, map->config->table.exclude, field);
+    }
+    return mapping_excludes(&map->scope, field);
+}
+
 /* Decides anew for the columns of the list's fields. */
 static void field_map_spare(struct field_map *map, const char *list, bool is_spared)
 {
@@ -115,7 +124,8 @@ static void field_map_spare(struct field_map *map, const char *list, bool is_spa
         size_t index = field_map_index(map, fields.items[i]);
 
         if (index < map->def->count && map->def->columns[index].source == FROM_FIELD &&
-            mapping_excludes(&map->scope, fields.items[i]) == is_spared) {
+            field_map_leaves_out(map, fields.items[i], map->def->columns[index].name) ==
+                is_spared) {
             map->is_spared[index] = is_spared;
             map->has_included |= list == map->config->table.include;
         }
@@ -293,7 +303,7 @@ static bool field_map_renames_to(const struct field_map *map, const struct colum
 
     for (size_t i = 0; !is_found && i < fields.count; i++) {
         is_found = strchr(fields.items[i], '.') == NULL && /* or it may be another table's */
-                   !mapping_excludes(&map->scope, fields.items[i]) &&
+                   !field_map_leaves_out(map, fields.items[i], column->name) &&
                    field_map_index(map, fields.items[i]) == (size_t)(column - map->def->columns);
     }
     strlist_deinit(&fields);
@@ -305,7 +315,6 @@ static struct mapped_field *field_map_learn(struct field_map *map, const char *n
     const struct config *config = map->config;
     struct mapped_field *field = mem_zero(sizeof(*field));
     char *column;
-    bool is_needed;
 
     field->name = memcpy(mem_zero(size + 1), name, size);
     field->name_size = size;
@@ -315,10 +324,8 @@ static struct mapped_field *field_map_learn(struct field_map *map, const char *n
     }
     column = field->column_name = mapping_column(&map->scope, field->name);
     column[dialect_name_size(map->dialect, column, strlen(column))] = '\0';
-    is_needed = field_map_needs(map, column) || strcmp(field->name, CHANGE_DELETED_FIELD) == 0;
     field->is_in_exclude = mapping_lists(&map->scope, config->table.exclude, field->name);
-    field->is_excluded =
-        is_needed ? field->is_in_exclude : mapping_excludes(&map->scope, field->name);
+    field->is_excluded = field_map_leaves_out(map, field->name, column);
     field->column = map->def == NULL ? NULL : table_def_column(map->def, column, strlen(column), 0);
     if (field->is_excluded && field->column != NULL) {
         /* Only now is it known that a column such as `source` isn't meant for the envelope. */

@@ -63,6 +63,13 @@ def test_two_topics_of_one_table_have_their_own_entries(new_job, database):
     assert database.rows("SELECT a, b FROM t ORDER BY id") == [(None, 2), (1, None)] * 2
 
 
+def test_a_key_that_include_omits_may_get_the_name_of_an_excluded_field(new_job, database):
+    job = new_job(CREATE, rename="id:card", exclude="card", include="a")
+    job.feed(({"id": 1}, {"id": 1, "a": 2, "card": 4711}))
+    job.until_end()
+    assert database.rows("SELECT to_json(t) FROM t") == [({"card": 1, "a": 2},)]
+
+
 def test_avro_has_its_types_under_the_new_names(new_job, database, tmp_path):
     schema = tmp_path / "value.avsc"
     schema.write_text(json.dumps({"type": "record", "name": "r", "fields": [
