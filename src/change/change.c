@@ -439,8 +439,13 @@ void change_read(struct change *change, struct change_schemas *schemas, const st
     change->records = records;
     change->topic = batch->definition.inputs[range->input].topic;
     change->partition = range->partition;
-    part_read(change, schemas, record->key, raw.key_type, true);
-    change->key.is_string |= raw.key_is_unquoted;
+    if (schemas != NULL && schemas->has_string_keys) {
+        change->key = (struct change_part){.text = record->key, .is_string = true};
+    } else {
+        part_read(change, schemas, record->key, raw.key_type, true);
+        change->key.is_string |= raw.key_is_unquoted;
+    }
+    change->is_decoded = raw.value_type != NULL;
     change->has_lost_types = raw.value_type != NULL && raw.value_type->has_lost_logical_types;
     if (!change_read_short(change, schemas)) {
         part_read(change, schemas, change_value(change), raw.value_type, false);
@@ -457,7 +462,7 @@ void change_read(struct change *change, struct change_schemas *schemas, const st
     } else {
         change->is_debezium = find_header(record->headers, "", &header);
     }
-    if (change->is_debezium && change->op != CHANGE_UPDATE) {
+    if (change->is_debezium && change->op != CHANGE_UPDATE && !schemas->has_string_keys) {
         change_read_new_key(change);
     }
 }

@@ -47,8 +47,9 @@ struct change {
     struct yyjson_val *event;   /* NULL = the value is no change event */
     bool has_lost_types;        /* the format (Protobuf) has dropped Debezium's logical types */
     bool has_false_schema;      /* the value's envelope has a `schema` such as "orders.v1" */
-    bool is_debezium;           /* an event, or what ExtractNewRecordState has left of one */
-    bool is_snapshot_read;      /* the event's `op` is "r" */
+    bool is_decoded;       /* the value's types come from value.format, and not from an envelope */
+    bool is_debezium;      /* an event, or what ExtractNewRecordState has left of one */
+    bool is_snapshot_read; /* the event's `op` is "r" */
 
     /* Records with the same number have the same schema; 0 = there is none. */
     uintptr_t key_schema, value_schema;
@@ -75,6 +76,7 @@ struct change_schemas {
     struct known_schema **items; /* the most recently used first */
     size_t count;
     uintptr_t last_number;
+    bool has_string_keys; /* the owner sets it for key.format = string: keys aren't parsed */
 };
 
 void change_schemas_deinit(struct change_schemas *schemas);

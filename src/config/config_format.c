@@ -69,7 +69,8 @@ bool config_format_read(const char *text, struct config_format *format_out)
         format.kind = FORMAT_PROTOBUF;
         format.file = text + strlen(PROTOBUF);
         format.message = strrchr(format.file, '#');
-    } else if (strcmp(text, "plain") != 0 && !read_converter(text, &format.kind)) {
+    } else if (strcmp(text, "plain") != 0 && strcmp(text, FORMAT_STRING) != 0 &&
+               !read_converter(text, &format.kind)) {
         return false;
     }
     if (format.file != NULL) {

@@ -15,6 +15,9 @@ struct config_format {
     enum field_kind number; /* of FORMAT_NUMBER */
 };
 
+/* Only for key.format. It is FORMAT_PLAIN, but output.table never reads the key as JSON. */
+#define FORMAT_STRING "string"
+
 /* False: it isn't one. *format_out borrows the text. */
 bool config_format_read(const char *text, struct config_format *format_out);
 

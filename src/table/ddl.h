@@ -16,6 +16,7 @@ struct ddl_column {
     bool is_guessed;
     bool is_mixed; /* a guess that must take other values than strings, too */
     bool is_key;
+    bool misses_default;      /* a JDBC sink would give the field's default to the older rows */
     const char *default_expr; /* NULL = none */
     /* The source's column has this type of PostGIS or pgvector; NULL = it hasn't. */
     const char *extension_type;

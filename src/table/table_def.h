@@ -167,6 +167,7 @@ struct table_def {
     struct yyjson_val *bases;    /* … of those that it inherits from, or is a partition of */
 
     bool is_appended; /* output.table.rules = append */
+    bool is_jdbc;     /* output.table.rules = jdbc */
     enum table_release release;
     bool has_skipped_0_4; /* it has a release, and 0.4 hasn't gone on with it */
     bool has_whole_keys;  /* SQLite's: its only key column has keys such as {"id":1} */
@@ -216,6 +217,7 @@ enum warning {
     WARN_OF_SCHEMA,      /* a `schema` that is none is dropped with its envelope */
     WARN_OF_DELETED,     /* a boolean __deleted deletes nothing */
     WARN_OF_MIXED,       /* the mapping gives one column to fields of different records */
+    WARN_OF_JDBC,        /* a JDBC sink would have written another row */
     WARNING_KINDS,
 };
 _Static_assert(WARNING_KINDS <= 64, "each warning is a bit of `warned`");

@@ -4,6 +4,7 @@
 #include "base/search.h"
 #include "base/strbuf.h"
 #include "base/strlist.h"
+#include "config/config_format.h"
 #include "protocol/rows.h"
 #include "table/append.h"
 #include "table/compat.h"
@@ -103,6 +104,8 @@ static struct target *targets_add(struct targets *targets, const char *topic)
     }
     target->index = targets->count;
     target->alter.settings = &targets->config->table;
+    target->schemas.has_string_keys = targets->config->key_format != NULL &&
+                                      strcmp(targets->config->key_format, FORMAT_STRING) == 0;
     targets->items = mem_grow(targets->items, targets->count + 1, sizeof(*targets->items));
     targets->items[targets->count++] = target;
     return target;
