@@ -1,11 +1,13 @@
 /* The settings that depend on each other are taken first: transforms, table, key and deletes. The
- * table in connect_names.h translates the rest. What nothing takes is named as not translated. */
+ * table in connect_names.h translates the rest. What is left gets a TODO if sink_difference()
+ * knows it. Otherwise the sink ignores it, too. */
 #include "connect/connect.h"
 
 #include "base/count.h"
 #include "base/mem.h"
 #include "base/strbuf.h"
 #include "connect/connect_names.h"
+#include "connect/connect_transforms.h"
 #include "connect/sink.h"
 
 #include <fnmatch.h>
@@ -68,7 +70,7 @@ static bool translate_parameter(struct sink *sink, const char *parameter, struct
             if (PARAMETERS[i][1] != NULL) {
                 strbuf_list(query, "&", "%s%s", PARAMETERS[i][1], value);
             }
-            return value[strspn(value, SINK_LETTERS "/,%@")] == '\0';
+            return value[strspn(sink_mask_variables(sink, value), SINK_LETTERS "/,%@")] == '\0';
         }
     }
     return false;
@@ -82,22 +84,26 @@ static void translate_database(struct sink *sink)
     const char *user = sink_take(sink, user_name);
     const char *url = sink_take(sink, URL);
     const char *host = strncmp(url, SCHEME, strlen(SCHEME)) == 0 ? url + strlen(SCHEME) : "";
-    const char *end = host + strspn(host, SINK_LETTERS ":/,[]%");
+    const char *end = host + strspn(sink_mask_variables(sink, host), SINK_LETTERS ":/,[]%");
     const char *rest = end + (*end == '?');
     struct buffer login = {0};
     struct buffer query = {0};
     bool ok = true;
 
     if (end == host || (*end != '\0' && *end != '?')) {
-        sink_refuse(sink, URL, "it isn't jdbc:postgresql://HOST/NAME; set output.database");
+        sink_refuse(sink, URL,
+                    "it isn't jdbc:postgresql://HOST/NAME, so the job would have no database; set "
+                    "output.database");
         return;
     }
-    if (strpbrk(user, "{=:") != NULL) {
-        sink_refuse(sink, user_name, "it isn't a plain name; add the user to output.database");
+    if (strpbrk(sink_mask_variables(sink, user), "{=:") != NULL) {
+        sink_refuse(sink, user_name,
+                    "it isn't a plain name, so the job would log in as another user; add the user "
+                    "to output.database");
         user = "";
     }
-    for (; *user != '\0'; user++) {
-        strbuf_add(&login, strchr(SINK_LETTERS, *user) != NULL ? "%c" : "%%%02X",
+    for (const char *masked = sink_mask_variables(sink, user); *user != '\0'; user++, masked++) {
+        strbuf_add(&login, strchr(SINK_LETTERS, *masked) != NULL ? "%c" : "%%%02X",
                    (unsigned char)*user);
     }
     for (int nth = 1; ok && rest[strspn(rest, "&")] != '\0'; nth++) {
@@ -107,10 +113,9 @@ static void translate_database(struct sink *sink)
         if (!ok) {
             sink_refuse(
                 sink, URL,
-                sink_keep(
-                    sink,
-                    mem_print("its parameter number %d has no translation; set output.database",
-                              nth)));
+                sink_keep(sink, mem_print("its parameter number %d has no translation, so the job "
+                                          "would have no database; set output.database",
+                                          nth)));
         }
     }
     if (ok) {
@@ -121,133 +126,6 @@ static void translate_database(struct sink *sink)
     }
     free(login.at);
     free(query.at);
-}
-
-/* ---- fields and transforms ---- */
-
-/* The sink sees fields after the renames so far. Our lists have the records' spelling. */
-static void translate_fields(struct sink *sink, const char *from, const char *ours)
-{
-    const char *rest = sink_take(sink, from);
-    struct buffer list = {0};
-
-    for (char *item; (item = sink_item(sink, &rest, ",")) != NULL;) {
-        const char *table = "";
-
-        if (strcmp(from, "field.exclude.list") == 0 && strchr(item, ':') != NULL) {
-            const char *topic = strsep(&item, ":");
-            char *name = sink_keep(sink, connect_table_name(&sink->table, topic, topic));
-
-            table = sink_fold(sink, sink_keep(sink, mem_print("%s.", name)));
-        }
-        for (size_t i = 0; i < sink->renames.count; i += 2) {
-            if (strcmp(sink->renames.items[i + 1], item) == 0) {
-                item = sink->renames.items[i];
-                break;
-            }
-        }
-        if (strpbrk(item, ".:*") != NULL) {
-            sink_refuse(
-                sink, from,
-                sink_keep(sink, mem_print("an entry is more than a field's name; set %s", ours)));
-        } else {
-            strbuf_list(&list, ", ", "%s%s", table, item);
-        }
-    }
-    if (list.size > 0 && strcmp(ours, "output.table.exclude") == 0) {
-        strbuf_list(&sink->excluded, ", ", "%s", strbuf_text(&list));
-    } else if (list.size > 0) {
-        sink_set(sink, from, ours, list.at);
-    }
-    free(list.at);
-}
-
-static const char *transform_setting(struct sink *sink, const char *alias, const char *name)
-{
-    return sink_keep(sink, mem_print("transforms.%s.%s", alias, name));
-}
-
-static void translate_replace_field(struct sink *sink, const char *alias)
-{
-    const char *from = transform_setting(sink, alias, "renames");
-    const char *rest = sink_take(sink, from);
-    struct buffer list = {0};
-
-    translate_fields(sink, transform_setting(sink, alias, "exclude"), "output.table.exclude");
-    translate_fields(sink, transform_setting(sink, alias, "blacklist"), "output.table.exclude");
-    translate_fields(sink, transform_setting(sink, alias, "include"), "output.table.include");
-    translate_fields(sink, transform_setting(sink, alias, "whitelist"), "output.table.include");
-    for (char *new; (new = sink_item(sink, &rest, ",")) != NULL;) {
-        const char *old = strsep(&new, ":");
-
-        if (new == NULL) {
-            sink_refuse(sink, from, "an entry isn't OLD:NEW");
-            break;
-        }
-        strlist_add(&sink->renames, mem_text(old));
-        strlist_add(&sink->renames, mem_text(new));
-        strbuf_list(&list, ", ", "%s:%s", old, sink_fold(sink, new));
-    }
-    if (list.size > 0) {
-        sink_set(sink, from, "output.table.rename", list.at);
-    }
-    if (!sink->is_flattened && sink->kind == SINK_DEBEZIUM) {
-        sink_refuse(sink, transform_setting(sink, alias, "type"),
-                    "its translation is right only for flat records; in a change event it doesn't "
-                    "reach the row");
-    }
-    sink->replaces_fields = true;
-    free(list.at);
-}
-
-/* The job reads change events as they are, so only the fate of deletes counts. */
-static void translate_flattening(struct sink *sink, const char *alias)
-{
-    const char *mode =
-        sink_word(sink, transform_setting(sink, alias, "delete.tombstone.handling.mode"),
-                  " = drop=drop tombstone=pass delete-to-tombstone=pass rewrite=mark "
-                  "rewrite-with-tombstone=mark,pass");
-    const char *events = sink_word(sink, transform_setting(sink, alias, "delete.handling.mode"),
-                                   " = drop=drop none=pass rewrite=mark");
-    const char *tombstones = sink_word(sink, transform_setting(sink, alias, "drop.tombstones"),
-                                       " = true=drop false=pass");
-
-    if (*mode == '\0') {
-        mode = sink_keep(sink, mem_print("%s%s", events, tombstones));
-        if (strstr(mode, "mark") != NULL ||
-            (strstr(mode, "pass") == NULL && sink_is_on(sink, "delete.enabled"))) {
-            sink_note(sink, "Check output.table.deletes: without delete.tombstone.handling.mode, "
-                            "deletes depend on Debezium's version");
-        }
-    }
-    sink->is_flattened = true;
-    sink->drops_deletes = *mode != '\0' && strstr(mode, "pass") == NULL;
-    sink->marks_deletes = strstr(mode, "mark") != NULL;
-}
-
-static void translate_transforms(struct sink *sink)
-{
-    const char *rest = sink_take(sink, "transforms");
-
-    for (const char *alias; (alias = sink_item(sink, &rest, ",")) != NULL;) {
-        const char *from = transform_setting(sink, alias, "type");
-        const char *type = sink_take(sink, from);
-
-        if (strcmp(type, "org.apache.kafka.connect.transforms.RegexRouter") == 0) {
-            strlist_add(&sink->table.routers,
-                        mem_text(sink_take(sink, transform_setting(sink, alias, "regex"))));
-            strlist_add(&sink->table.routers,
-                        mem_text(sink_take(sink, transform_setting(sink, alias, "replacement"))));
-        } else if (strcmp(type, "org.apache.kafka.connect.transforms.ReplaceField$Value") == 0) {
-            translate_replace_field(sink, alias);
-        } else if (strcmp(type, "io.debezium.transforms.ExtractNewRecordState") != 0) {
-            sink_refuse(sink, from, "the job has no such transform; pipeline.sql may do its work");
-        } else if (sink->replaces_fields) {
-            sink_refuse(sink, from, "the ReplaceField before it changes the envelope, not the row");
-        } else {
-            translate_flattening(sink, alias);
-        }
-    }
 }
 
 /* ---- tables and rows ---- */
@@ -314,26 +192,100 @@ static void translate_table(struct sink *sink)
     strlist_deinit(&topics);
 }
 
+/* ReplaceField$Value leaves the record's key alone, but our lists hold for the key, too. */
+static void translate_record_key(struct sink *sink, const char *from)
+{
+    static const char STRING[] = "org.apache.kafka.connect.storage.StringConverter";
+    const struct connect_setting *converter = connect_file_find(&sink->file, "key.converter");
+    const char *rest = sink_take(sink, from);
+
+    if (*rest == '\0' && (sink->renames.count > 0 || sink->excluded.count > 0)) {
+        sink_note(sink, "Check that output.table.rename and exclude name no field of the key: "
+                        "ReplaceField$Value leaves the key alone, but the job doesn't");
+    }
+    for (const char *field; (field = sink_item(sink, &rest, ",")) != NULL;) {
+        for (size_t i = sink->key_renames_count; i < sink->renames.count; i += 2) {
+            char *const *rename = &sink->renames.items[i];
+            const bool stays =
+                (sink->table.is_lower ? strcasecmp : strcmp)(rename[0], rename[1]) == 0;
+
+            if (!stays && (strcmp(rename[0], field) == 0 ||
+                           (sink->value_to_key != NULL && strcmp(rename[1], field) == 0))) {
+                sink_refuse(sink, from,
+                            "ReplaceField$Value renames one of these fields only in the value, but "
+                            "the job would rename it in the key, too");
+            }
+        }
+    }
+    if (sink->value_to_key == NULL && converter == NULL) {
+        sink_note(sink,
+                  "If the worker's key.converter is StringConverter, set key.format = string");
+    } else if (sink->value_to_key == NULL && strcmp(converter->value, STRING) == 0) {
+        (void)sink_take(sink, "key.converter");
+        sink_set(sink, "key.converter", "key.format", "string");
+    }
+}
+
+/* pk.mode=kafka: each record is a new row, and the job knows the key's columns by their names. */
+static void translate_kafka_key(struct sink *sink, const char *from, const char *fields)
+{
+    static const char KNOWN[] = "?(@(__connect|kafka)_topic,*( )@(__connect|kafka)_partition,*( "
+                                ")@(__connect|kafka)_offset)";
+
+    if (fnmatch(KNOWN, sink_take(sink, fields), FNM_EXTMATCH) != 0) {
+        sink_refuse(sink, fields,
+                    "the job wouldn't fill these columns; rename them to __connect_topic, "
+                    "__connect_partition and __connect_offset");
+    }
+    if (sink->table.routers.count > 0) {
+        sink_refuse(sink, from,
+                    "the job would write the topic's own name into the key, not the routed one");
+    }
+    sink_note(sink, "Create new tables yourself: the job fills the __connect_ columns, but doesn't "
+                    "create them");
+}
+
 static void translate_key(struct sink *sink)
 {
     const char *from = sink_either(sink, "pk.mode", "primary.key.mode");
     const char *fields = sink_either(sink, "pk.fields", "primary.key.fields");
-    const char *key = sink_word(sink, from, " =none none=none record_key=key record_value=value");
+    const char *names = sink_take(sink, fields);
+    const char *key =
+        sink_word(sink, from, " =none none=none kafka=kafka record_key=key record_value=value");
     const char *mode = sink_word(sink, "insert.mode", " =insert insert=insert upsert=upsert");
 
-    if (*sink_take(sink, fields) == '\0' && strcmp(key, "value") == 0) {
-        sink_refuse(sink, fields, "without it all fields are the key; set output.table.key.fields");
+    if (strcmp(key, "key") == 0) {
+        if (sink->key_extraction != NULL &&
+            strcmp(sink_take(sink, sink->key_extraction), names) != 0) {
+            sink_refuse(
+                sink, sink->key_extraction,
+                "the key's column has another name, so the job wouldn't fill it from this field");
+        }
+        if (sink->value_to_key != NULL) {
+            key = "value";
+            fields = *names == '\0' ? sink->value_to_key : fields;
+        }
+        translate_record_key(sink, fields);
     }
-    sink_set(sink, from, "output.table.key", key);
-    if (strcmp(key, "none") != 0) {
-        translate_fields(sink, fields, "output.table.key.fields");
+    if (*sink_take(sink, fields) == '\0' && strcmp(key, "value") == 0) {
+        sink_refuse(sink, fields,
+                    "without it all fields are the key, but the job would take the table's; set "
+                    "output.table.key.fields");
+    }
+    sink_set(sink, from, "output.table.key", strcmp(key, "kafka") == 0 ? "none" : key);
+    if (strcmp(key, "kafka") == 0) {
+        translate_kafka_key(sink, from, fields);
+    } else if (strcmp(key, "none") != 0) {
+        connect_transforms_fields(sink, fields, "output.table.key.fields", &sink->key_fields);
+        sink_set_list(sink, fields, "output.table.key.fields", &sink->key_fields);
         if (strcmp(mode, "insert") == 0) {
             sink_note(
                 sink,
                 "With insert.mode=insert, a second record of a key fails. The job updates the row");
         }
     } else if (strcmp(mode, "upsert") == 0) {
-        sink_refuse(sink, from, "an upsert needs a key; set output.table.key");
+        sink_refuse(sink, from,
+                    "without a key the job would insert each record; set output.table.key");
     }
     /* Also for inserts: the sinks write a null as NULL, and not as the column's default. */
     sink_set(sink, "insert.mode", "output.table.upsert", "merge");
@@ -343,10 +295,19 @@ static void translate_key(struct sink *sink)
 static void translate_deletes(struct sink *sink)
 {
     static const char FROM[] = "delete.enabled";
-    const bool deletes = sink_is_on(sink, FROM) && !sink->drops_deletes;
+    /* No tombstone passes ValueToKey. */
+    const bool deletes =
+        sink_is_on(sink, FROM) && !sink->drops_deletes && sink->value_to_key == NULL;
+    const bool drops_mark = strlist_has(&sink->excluded, "__deleted");
     const bool truncates =
         sink->kind == SINK_DEBEZIUM && sink_is_on(sink, "truncate.enabled") && !sink->is_flattened;
 
+    if (drops_mark && !deletes && (sink->marks_deletes || !sink->is_flattened)) {
+        sink_refuse(sink, FROM,
+                    "without __deleted, the sink writes a rewritten delete as an ordinary row, but "
+                    "the job would ignore it");
+    }
+    sink->marks_deletes = sink->marks_deletes && !drops_mark;
     if (deletes) {
         sink_set(sink, FROM, "output.table.deletes", "apply");
         if (sink->marks_deletes) {
@@ -382,24 +343,61 @@ static void translate_deletes(struct sink *sink)
     }
 }
 
+/* The job needs the key's fields and __deleted, so it refuses a list that has them. */
+static void translate_excluded(struct sink *sink)
+{
+    struct strlist fields = {0};
+
+    for (size_t i = 0; i < sink->excluded.count; i++) {
+        const char *entry = sink->excluded.items[i];
+        const char *dot = strrchr(entry, '.');
+        const char *field = dot != NULL ? dot + 1 : entry;
+
+        if (strcmp(field, "__deleted") != 0 && !strlist_has(&sink->key_fields, field)) {
+            strlist_add(&fields, mem_text(entry));
+        }
+    }
+    sink_set_list(sink, sink->replaces_fields ? "transforms" : "field.exclude.list",
+                  "output.table.exclude", &fields);
+    strlist_deinit(&fields);
+}
+
 /* ---- the table of names ---- */
+
+static void translate_unknown(struct sink *sink, const char *name)
+{
+    const char *reason = sink_either(sink, "Connect 4.3 and Confluent's sink 10.9 ignore it",
+                                     "Connect 4.3 and Debezium's sink 3.5 ignore it");
+
+    if (fnmatch("transforms.*", name, 0) == 0) {
+        reason = "no transform in the list `transforms` has this setting";
+    } else if (sink_difference(sink, name) != NULL) {
+        sink_refuse(sink, name, sink_difference(sink, name));
+        return;
+    }
+    sink_note(sink,
+              sink_keep(sink, mem_print("%s is left out: %s", sink_shown(sink, name), reason)));
+}
 
 static void translate_by_name(struct sink *sink, const struct connect_setting *setting)
 {
-    const char *fault = "the job has nothing like it";
+    const char *matched = NULL;
 
     for (size_t i = 0; i < COUNT(CONNECT_NAMES); i++) {
         const struct connect_name *row = &CONNECT_NAMES[i];
 
-        if (fnmatch(row->theirs, setting->name, 0) != 0) {
+        if (fnmatch(row->theirs, setting->name, FNM_EXTMATCH) != 0 ||
+            (matched != NULL && strcmp(matched, row->theirs) != 0)) {
             continue;
         }
-        fault = NULL;
+        matched = row->theirs;
         if (row->rule == RULE_CODE || (row->sink != SINK_BOTH && row->sink != sink->kind)) {
             sink_note(sink, sink_keep(sink, mem_print("%s is left out: this sink ignores it, too",
                                                       row->theirs)));
         } else if (row->rule == RULE_SECRET) {
             sink_ask_secret(sink, row->ours);
+        } else if (row->rule == RULE_NOTE) {
+            sink_note(sink, row->words);
         } else {
             const char *value =
                 row->words != NULL ? sink_word(sink, setting->name, row->words) : setting->value;
@@ -409,8 +407,8 @@ static void translate_by_name(struct sink *sink, const struct connect_setting *s
             }
         }
     }
-    if (fault != NULL) {
-        sink_refuse(sink, setting->name, fault);
+    if (matched == NULL) {
+        translate_unknown(sink, setting->name);
     }
 }
 
@@ -426,19 +424,16 @@ static void translate_all(struct sink *sink)
         "From the worker's settings, add bootstrap.servers, and its TLS and SASL if it has them");
     translate_name(sink);
     translate_database(sink);
-    translate_transforms(sink);
+    connect_transforms_translate(sink);
     translate_table(sink);
     translate_key(sink);
-    translate_deletes(sink);
-    translate_fields(sink, sink_either(sink, "fields.whitelist", "field.include.list"),
-                     "output.table.include");
     if (sink->kind == SINK_DEBEZIUM) {
-        translate_fields(sink, "field.exclude.list", "output.table.exclude");
+        connect_transforms_fields(sink, "field.exclude.list", "output.table.exclude",
+                                  &sink->excluded);
     }
-    if (sink->excluded.size > 0) {
-        sink_set(sink, sink->replaces_fields ? "transforms" : "field.exclude.list",
-                 "output.table.exclude", sink->excluded.at);
-    }
+    translate_deletes(sink);
+    connect_transforms_include(sink, sink_either(sink, "fields.whitelist", "field.include.list"));
+    translate_excluded(sink);
     for (size_t i = 0; i < sink->file.count; i++) {
         if (!sink->file.settings[i].is_taken && *sink->file.settings[i].value != '\0') {
             translate_by_name(sink, &sink->file.settings[i]);
@@ -448,6 +443,15 @@ static void translate_all(struct sink *sink)
         sink_note(sink, "Unless they are JSON or strings, add the worker's key.converter, "
                         "value.converter and schema.registry.url");
     }
+    if (sink->kind == SINK_CONFLUENT &&
+        (sink_is_on(sink, "auto.create") || sink_is_on(sink, "auto.evolve"))) {
+        sink_note(
+            sink,
+            "For Debezium's times the job creates columns such as timestamp, which this sink can't "
+            "fill. To keep the way back open, create them first, with the sink's types");
+    }
+    sink_note(sink, "The job writes once a second. To write at once, as the sink does, set "
+                    "batch.interval.ms = 0");
 }
 
 bool connect_translate(const char *path, const char *text, FILE *out, struct err *err)
@@ -475,10 +479,9 @@ bool connect_translate(const char *path, const char *text, FILE *out, struct err
 const char *connect_our_name(const char *name)
 {
     for (size_t i = 0; i < COUNT(CONNECT_NAMES); i++) {
-        if (fnmatch(CONNECT_NAMES[i].theirs, name, 0) == 0) {
+        if (fnmatch(CONNECT_NAMES[i].theirs, name, FNM_EXTMATCH) == 0) {
             return CONNECT_NAMES[i].ours != NULL ? CONNECT_NAMES[i].ours : "";
         }
     }
-    return fnmatch("@(connector.class|transforms*|predicates*)", name, FNM_EXTMATCH) == 0 ? ""
-                                                                                          : NULL;
+    return fnmatch("@(connector.class|transforms*)", name, FNM_EXTMATCH) == 0 ? "" : NULL;
 }

@@ -1,4 +1,5 @@
-/* The settings of Confluent's and Debezium's JDBC sinks, for connect.c. */
+/* The settings of Confluent's and Debezium's JDBC sinks, for connect.c. The first pattern that
+ * matches counts; it may have several rows. */
 #ifndef CONNECT_NAMES_H
 #define CONNECT_NAMES_H
 
@@ -7,6 +8,7 @@
 enum connect_rule {
     RULE_VALUE,  /* the value is copied, or looked up in `words` */
     RULE_SECRET, /* the user is asked to set it */
+    RULE_NOTE,   /* `words` is a comment for the user */
     RULE_CODE,   /* it depends on other settings: connect.c takes it */
 };
 
@@ -58,19 +60,44 @@ static const struct connect_name {
     {"consumer.override.bootstrap.servers", .ours = "bootstrap.servers"},
     {"consumer.override.isolation.level", .ours = "isolation.level"},
 
+    /* A wrong login changes no row: the job doesn't start. */
+    {"consumer.override.security.protocol", "security.protocol",
+     .words = " PLAINTEXT=PLAINTEXT SSL=SSL SASL_PLAINTEXT=SASL_PLAINTEXT SASL_SSL=SASL_SSL"},
+    {"consumer.override.sasl.mechanism", "sasl.mechanism",
+     .words = " PLAIN=PLAIN SCRAM-SHA-256=SCRAM-SHA-256 SCRAM-SHA-512=SCRAM-SHA-512"},
+    {"consumer.override.sasl.jaas.config", "sasl.username", .rule = RULE_SECRET},
+    {"consumer.override.sasl.jaas.config", "sasl.password", .rule = RULE_SECRET},
+    {"consumer.override.ssl.truststore.*", .rule = RULE_NOTE,
+     .words = "Export the truststore as PEM, and set ssl.ca.location"},
+    {"consumer.override.ssl.key?(store).*", .rule = RULE_NOTE,
+     .words = "Export the keystore as PEM, and set ssl.certificate.location and ssl.key.location"},
+    {"@(producer|admin).override.*", .rule = RULE_NOTE,
+     .words = "producer.override.* and admin.override.* are left out: the job writes dead letters "
+              "with the brokers and the login of its input"},
+
     /* With these values, the sink does what the job does. */
-    {.theirs = "db.timezone", .words = " UTC= Etc/UTC= GMT="},
-    {.theirs = "use.time.zone", .words = " UTC= Etc/UTC= GMT="},
-    {.theirs = "database.time_zone", .words = " UTC= Etc/UTC= GMT="},
-    {.theirs = "dialect.name", .words = " PostgreSqlDatabaseDialect="},
-    {.theirs = "dialect.postgres.postgis.schema", .words = " public="},
-    {.theirs = "*replace.null.with.default", .words = " false="},
+    {"db.timezone", .words = " UTC= Etc/UTC= GMT=", .sink = SINK_CONFLUENT},
+    {"use.time.zone", .words = " UTC= Etc/UTC= GMT=", .sink = SINK_DEBEZIUM},
+    {"database.time_zone", .words = " UTC= Etc/UTC= GMT=", .sink = SINK_DEBEZIUM},
+    {"dialect.name", .words = " PostgreSqlDatabaseDialect=", .sink = SINK_CONFLUENT},
+    {"hibernate.dialect",
+     .words = " org.hibernate.dialect.PostgreSQLDialect=", .sink = SINK_DEBEZIUM},
+    {"dialect.postgres.postgis.schema", .words = " public=", .sink = SINK_DEBEZIUM},
+    {.theirs = "?(*.converter.)replace.null.with.default", .words = " false="},
+    {.theirs = "*.converter.use.latest.version", .words = " false="},
+    {.theirs = "*.converter.connect.meta.data", .words = " true="},
+    {.theirs = "consumer.override.ssl.endpoint.identification.algorithm", .words = " https="},
     {.theirs = "*.converter.basic.auth.credentials.source", .words = " USER_INFO="},
     {.theirs = "consumer.override.auto.offset.reset", .words = " earliest="},
     {.theirs = "column.naming.strategy",
-     .words = " io.debezium.connector.jdbc.naming.DefaultColumnNamingStrategy="},
+     .words = " io.debezium.connector.jdbc.naming.DefaultColumnNamingStrategy=",
+     .sink = SINK_DEBEZIUM},
     {.theirs = "collection.naming.strategy",
-     .words = " io.debezium.sink.naming.DefaultCollectionNamingStrategy="},
+     .words = " io.debezium.sink.naming.DefaultCollectionNamingStrategy=",
+     .sink = SINK_DEBEZIUM},
+    {.theirs = "table.naming.strategy",
+     .words = " io.debezium.connector.jdbc.naming.DefaultTableNamingStrategy=",
+     .sink = SINK_DEBEZIUM},
 
     /* These change no row. */
     {.theirs = "tasks.max*"},
@@ -93,11 +120,22 @@ static const struct connect_name {
     {.theirs = "errors.retry.*"},
     {.theirs = "errors.deadletterqueue.context.headers.enable"},
     {.theirs = "errors.deadletterqueue.topic.replication.factor"},
-    {.theirs = "*.converter.schemas.enable"},
-    {.theirs = "header.converter"},
+    {.theirs = "*.converter.schema?(s).enable?(d)"},
+    {.theirs = "*.converter.@(auto.register.schemas|normalize.schemas|*.subject.name.strategy)"},
+    {.theirs = "*.converter.@(decimal.format|schemas.cache.*|enhanced.avro.schema.support)"},
+    {.theirs = "header.converter*"},
+    {.theirs = "*.plugin.version"},
+    {.theirs = "connection.provider"},
+    {.theirs = "hibernate.@(c3p0.*|show_sql|format_sql)"},
+    {.theirs = "openlineage.*"},
+    {.theirs = "consumer.override.@(*.ms|client.id|partition.assignment.strategy|group.protocol)"},
     {.theirs = "consumer.override.max.poll.*"},
     {.theirs = "consumer.override.*fetch.*"},
-    {.theirs = "transforms.*.add.headers*"},
+
+    /* These matter only beside a setting that is refused. */
+    {.theirs = "predicates*"},
+    {.theirs = "date.timezone"},
+    {.theirs = "timestamp.precision.mode"},
 };
 
 #endif

@@ -1,6 +1,7 @@
 /* Any value may hold a password. So messages have none, and only sink_set() prints one. */
 #include "connect/sink.h"
 
+#include "base/count.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/strbuf.h"
@@ -10,7 +11,66 @@
 
 #include <ctype.h>
 #include <errno.h>
+#include <fnmatch.h>
 #include <string.h>
+
+/* The settings that have an effect, but not always a translation. The first match counts. With
+ * connect_names.h, these are all that Connect 4.3 and the sinks know. */
+static const struct {
+    const char *theirs; /* a pattern of fnmatch */
+    enum sink_kind sink;
+    const char *difference;
+} DIFFERENCES[] = {
+    {"insert.mode", SINK_BOTH, "the job would also insert the rows that an update doesn't find"},
+    {"@(pk|primary.key).mode", SINK_BOTH,
+     "the job can't take its key from there; set output.table.key"},
+    {"@(db.timezone|use.time.zone|database.time_zone)", SINK_BOTH,
+     "the job would write times in UTC, not in this zone"},
+    {"*replace.null.with.default", SINK_BOTH,
+     "for a null, the job would write NULL, not the default of the field's schema"},
+    {"@(key|value).converter.*@(auth|ssl).*", SINK_BOTH,
+     "the job would connect to the registry without it; see schema.registry.* in oncesink.conf(5)"},
+    {"@(key|value).converter.*", SINK_BOTH,
+     "the job would decode records without this option, so fields and values may differ"},
+    {"csfle.enabled", SINK_BOTH, "the job would write encrypted fields as they are"},
+    {"consumer.override.auto.offset.reset", SINK_BOTH,
+     "the job wouldn't skip the records of a partition that has no offset"},
+    {"consumer.override.@(sasl|ssl|security).*", SINK_BOTH,
+     "the job would log in to the brokers without it; see oncesink.conf(5)"},
+    {"consumer.override.*", SINK_BOTH,
+     "the job would read without it; if librdkafka has this setting, write it as consumer.NAME"},
+    {"dialect.name", SINK_CONFLUENT, "the job would write PostgreSQL's statements and types"},
+    {"connection.*", SINK_CONFLUENT,
+     "the job would connect without this option of the driver; add libpq's to output.database"},
+    {"jdbc.credentials.provider.*", SINK_CONFLUENT,
+     "the job wouldn't get its login from there; set output.database.password"},
+    {"timestamp.fields.list", SINK_CONFLUENT,
+     "the job would read these fields' numbers as milliseconds, unless their schema names the "
+     "unit"},
+    {"string.output.value.column.name", SINK_CONFLUENT,
+     "the job wouldn't fill this column; only kafka_value gets a whole value"},
+    {"date.calendar.system", SINK_CONFLUENT, "the job may write other dates before 1582"},
+    {"hibernate.*", SINK_DEBEZIUM,
+     "the job has no Hibernate, so its connection, names or values may differ"},
+    {"column.naming.*", SINK_DEBEZIUM,
+     "the job would name the columns as the fields; set output.table.names or rename"},
+    {"@(@(collection|table).naming.*|collection.table.format)", SINK_DEBEZIUM,
+     "the job may fill other tables; set output.table"},
+    {"dialect.postgres.postgis.schema", SINK_DEBEZIUM,
+     "the job wouldn't be told that PostGIS is in this schema; add it to the role's search_path"},
+    {"cloud.events.*", SINK_DEBEZIUM, "the job wouldn't recognize CloudEvents by this name"},
+};
+
+const char *sink_difference(const struct sink *sink, const char *name)
+{
+    for (size_t i = 0; i < COUNT(DIFFERENCES); i++) {
+        if ((DIFFERENCES[i].sink == SINK_BOTH || DIFFERENCES[i].sink == sink->kind) &&
+            fnmatch(DIFFERENCES[i].theirs, name, FNM_EXTMATCH) == 0) {
+            return DIFFERENCES[i].difference;
+        }
+    }
+    return NULL;
+}
 
 char *sink_keep(struct sink *sink, char *text)
 {
@@ -48,7 +108,7 @@ void sink_ask_secret(struct sink *sink, const char *ours)
               sink_keep(sink, mem_print("Secrets aren't copied: set %s = ${file:PATH}", ours)));
 }
 
-void sink_refuse(struct sink *sink, const char *name, const char *reason)
+const char *sink_shown(struct sink *sink, const char *name)
 {
     const struct connect_setting *setting = connect_file_find(&sink->file, name);
     /* What doesn't look like a name may be the rest of a password, on a line of its own. */
@@ -59,10 +119,33 @@ void sink_refuse(struct sink *sink, const char *name, const char *reason)
     if (setting != NULL) {
         shown = sink_keep(sink, mem_print("%s (line %d)", shown, setting->line));
     }
+    return shown;
+}
+
+void sink_refuse(struct sink *sink, const char *name, const char *reason)
+{
+    const char *shown = sink_shown(sink, name);
+
     if (!strlist_has(&sink->refused, shown)) {
         strlist_add(&sink->refused, mem_text(shown));
         strbuf_add(&sink->todo, "TODO: %s: %s\n", shown, reason);
     }
+}
+
+const char *sink_mask_variables(struct sink *sink, const char *text)
+{
+    static const char ENV[] = "${env:";
+    char *masked = sink_keep(sink, mem_text(text));
+
+    for (char *at = masked; (at = strstr(at, ENV)) != NULL; at++) {
+        const size_t size = strlen(ENV) + strspn(at + strlen(ENV), SINK_LETTERS);
+
+        if (at[size] == '}') {
+            memset(at, '0', size);
+            at[size] = '1';
+        }
+    }
+    return masked;
 }
 
 void sink_set(struct sink *sink, const char *from, const char *ours, const char *value)
@@ -77,6 +160,11 @@ void sink_set(struct sink *sink, const char *from, const char *ours, const char 
     if (strlist_has(&sink->lines, line)) {
         return;
     }
+    if (strcmp(ours, "output.database") == 0 && strstr(value, "${") != NULL) {
+        value = sink_mask_variables(sink, value);
+        sink_note(sink, "Give the job the variables of output.database. They are parts of a URI: "
+                        "write @ as %40");
+    }
     if (strstr(value, "${") != NULL) {
         fault = "only the worker can fill in its ${...}";
     } else if (strpbrk(value, "@=") != NULL && strcmp(ours, "output.database") != 0) {
@@ -84,7 +172,7 @@ void sink_set(struct sink *sink, const char *from, const char *ours, const char 
     } else if (strpbrk(value, "\r\n") != NULL || text_valid(value, size) < size ||
                strlen(line) > CONFIG_LINE_BYTES_MAX ||
                (row != NULL && !config_value_set(sink->config, row, alias, value, &err))) {
-        fault = "the job doesn't accept this value";
+        fault = "the value has no translation";
     }
     for (size_t i = 0; i < sink->lines.count; i++) {
         if (strncmp(sink->lines.items[i], line, strlen(line) - size) == 0) {
@@ -92,10 +180,26 @@ void sink_set(struct sink *sink, const char *from, const char *ours, const char 
         }
     }
     if (fault != NULL) {
-        sink_refuse(sink, from, sink_keep(sink, mem_print("%s; set %s", fault, ours)));
+        sink_refuse(
+            sink, from,
+            sink_keep(sink, mem_print("%s, so the job would lack it; set %s", fault, ours)));
     } else {
         strlist_add(&sink->lines, mem_text(line));
     }
+}
+
+void sink_set_list(struct sink *sink, const char *from, const char *ours,
+                   const struct strlist *list)
+{
+    struct buffer text = {0};
+
+    for (size_t i = 0; i < list->count; i++) {
+        strbuf_list(&text, ", ", "%s", list->items[i]);
+    }
+    if (text.size > 0) {
+        sink_set(sink, from, ours, text.at);
+    }
+    free(text.at);
 }
 
 const char *sink_take(struct sink *sink, const char *name)
@@ -115,7 +219,12 @@ const char *sink_word(struct sink *sink, const char *name, const char *words)
     const char *found = strcasestr(words, entry);
 
     if (found == NULL) {
-        sink_refuse(sink, name, "the job has nothing like this value");
+        const char *difference = sink_difference(sink, name);
+
+        sink_refuse(sink, name,
+                    difference != NULL
+                        ? difference
+                        : "the value is unknown, so the job would act as without this setting");
         return "";
     }
     found += strlen(entry);
@@ -167,5 +276,6 @@ void sink_deinit(struct sink *sink)
     strlist_deinit(&sink->refused);
     strlist_deinit(&sink->texts);
     free(sink->todo.at);
-    free(sink->excluded.at);
+    strlist_deinit(&sink->excluded);
+    strlist_deinit(&sink->key_fields);
 }

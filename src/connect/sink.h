@@ -18,8 +18,12 @@ struct sink {
     enum sink_kind kind;
     struct connect_table table;
     struct strlist renames; /* of ReplaceField: an old name, then its new one */
-    struct buffer excluded; /* the fields of all lists that exclude some */
+    struct strlist key_fields;
+    struct strlist excluded; /* the fields of all lists that exclude some */
     bool replaces_fields, is_flattened, drops_deletes, marks_deletes; /* by its transforms */
+    const char *value_to_key;   /* the setting with the fields of ValueToKey; may be NULL */
+    const char *key_extraction; /* the same for ExtractField$Key */
+    size_t key_renames_count;   /* so many items of `renames` came before ValueToKey */
 
     struct config *config; /* checks each of our values */
     struct strlist lines, notes, refused;
@@ -42,11 +46,24 @@ char *sink_fold(const struct sink *sink, char *name);
 void sink_note(struct sink *sink, const char *note);
 void sink_ask_secret(struct sink *sink, const char *ours);
 
+/* Their setting's name and line, for a message. */
+const char *sink_shown(struct sink *sink, const char *name);
+
+/* What the job would do otherwise than this sink with this setting; NULL = nothing is known. */
+const char *sink_difference(const struct sink *sink, const char *name);
+
 /* Their setting `name` has no translation. Only its first reason is kept. */
 void sink_refuse(struct sink *sink, const char *name, const char *reason);
 
 /* Sets `ours`, for their setting `from`. */
 void sink_set(struct sink *sink, const char *from, const char *ours, const char *value);
+
+/* The same, unless the list is empty. */
+void sink_set_list(struct sink *sink, const char *from, const char *ours,
+                   const struct strlist *list);
+
+/* A copy in which each character of a ${env:NAME} is a digit, which fits anywhere in a URL. */
+const char *sink_mask_variables(struct sink *sink, const char *text);
 
 /* Marks their setting as translated, and returns its value; "" = it isn't set. */
 const char *sink_take(struct sink *sink, const char *name);

@@ -8,6 +8,8 @@ setup() {
     samples=$root/tests/fuzz/corpus/connect
     confluent=connector.class=io.confluent.connect.jdbc.JdbcSinkConnector
     flat=(transforms=f transforms.f.type=io.debezium.transforms.ExtractNewRecordState)
+    kafka=org.apache.kafka.connect.transforms
+    keyed=("$confluent" insert.mode=upsert pk.mode=record_key)
     cd "$BATS_TEST_TMPDIR" || exit
 }
 
@@ -161,9 +163,9 @@ END
 }
 
 @test "what has no translation is named without its value" {
-    for setting in insert.mode=update primary.key.mode=kafka delete.enabled=s3cret \
-        use.time.zone=CET truncate.enabled=true transforms.f.predicate=p value.converter=s3cret \
-        consumer.override.sasl.jaas.config=s3cret 'connection.username=${file:/a:b}' \
+    for setting in insert.mode=update primary.key.mode=record_header delete.enabled=s3cret \
+        use.time.zone=CET truncate.enabled=true hibernate.a=s3cret value.converter=s3cret \
+        consumer.override.sasl.mechanism=s3cret 'connection.username=${file:/a:b}' \
         connection.url=jdbc:oracle:thin:me/s3cret@localhost \
         connection.url=jdbc:postgresql://{me:s3cret@localhost/d,me:s3cret?@localhost/d} \
         connection.url=jdbc:postgresql://localhost/d{'?sslpassword','?user=u;password'}=s3cret \
@@ -171,5 +173,105 @@ END
         sink 78 "$setting"
         [[ $output == *"Not translated: ${setting%%=*} (line 5)" ]]
     done
-    sink 78 connection.password= s3cret=rest
+    sink 0 connection.password= s3cret=rest
+}
+
+@test "a setting that the connector ignores becomes a comment" {
+    for name in consumer.auto.offset.reset db.timezone connection.ssl transforms.f.regex \
+        transforms.unlisted.{type,add.fields,replace.null.with.default}; do
+        sink 0 "${flat[@]}" "$name=s3cret"
+        grep "^# $name .*is left out" job.conf
+    done
+}
+
+@test "a TODO says what would differ" {
+    while read -r setting difference; do
+        sink 78 "$confluent" "${flat[@]}" transforms.f.add.headers=op "$setting"
+        grep "^TODO: ${setting%%=*} .*$difference" job.conf
+        [ "$(grep -c ^TODO job.conf)" -eq 1 ]
+    done <<'END'
+db.timezone=CET in UTC
+connection.sslmode=require connect without
+timestamp.fields.list=at milliseconds
+value.converter.schema.content=x decode
+transforms.f.predicate=p all records
+transforms.f.add.fields=op wouldn't fill
+transforms.f.route.by.field=a by the topic
+transforms.f.replace.null.with.default=true write NULL
+transforms.f.type=org.apache.kafka.connect.transforms.MaskField$Value unmasked
+END
+}
+
+@test "variables stay in the database's address" {
+    U=me H=localhost P=5432 sink 0 'connection.username=${env:U}@a' \
+        'connection.url=jdbc:postgresql://${env:H}:${env:P}/d?sslrootcert=${env:U}'
+    has 'output.database = postgresql://${env:U}%40a@${env:H}:${env:P}/d?sslrootcert=${env:U}'
+    sink 78 'connection.url=${env:URL}'
+    sink 78 'connection.username=${env:U:-s3cret}'
+}
+
+@test "the consumer's login is translated without its secrets" {
+    sink 0 consumer.override.{security.protocol=SSL,ssl.truststore.password=s3cret}
+    [[ $output == *ssl.ca.location* ]]
+    printf 'consumer.override.%s\n' security.protocol=SASL_SSL sasl.mechanism=PLAIN \
+        sasl.jaas.config=s3cret >>sink.properties
+    oncesinkd --from-connect sink.properties >job.conf
+    has 'security.protocol = SASL_SSL' 'sasl.mechanism = PLAIN'
+    [[ $(<job.conf) == *sasl.username*sasl.password* && $(<job.conf) != *s3cret* ]]
+}
+
+@test "ValueToKey takes the key from the value" {
+    keyed+=("${flat[@]}" "transforms.k.type=$kafka.ValueToKey" transforms.k.fields=id
+        "transforms.e.type=$kafka.ExtractField\$Key" transforms.e.field=id
+        "transforms.r.type=$kafka.ReplaceField\$Value")
+    sink 0 "${keyed[@]}" transforms=f,k delete.enabled=true
+    has 'output.table.key = value' 'output.table.key.fields = id' 'output.table.deletes = ignore'
+    sink 0 "${keyed[@]}" transforms=r,k,e pk.fields=id transforms.r.renames=n:id
+    has 'output.table.key.fields = n'
+    sink 78 "${keyed[@]}" transforms=k,e pk.fields=other
+    sink 78 "${keyed[@]}" transforms=k,r transforms.r.renames=id:n
+    sink 78 "${keyed[@]}" transforms=k,f
+}
+
+@test "TimestampConverter is translated for milliseconds and ISO strings without an offset" {
+    while read -r code setting; do
+        sink "$code" transforms=t "transforms.t.type=$kafka.TimestampConverter\$Value" \
+            transforms.t.{field=at,target.type=Timestamp,"$setting"}
+    done <<'END'
+0 unix.precision=milliseconds
+0 format=yyyy-MM-dd HH:mm:ss
+0 format=yyyy-MM-dd'T'HH:mm:ss.SSS'Z'
+78 format=yyyy-MM-dd'T'HH:mm:ssXXX
+78 format=yyyy-MM-dd HH:mm:ss.SSSSSS
+78 format=dd/MM/yyyy
+78 unix.precision=seconds
+78 target.type=Date
+END
+}
+
+@test "ReplaceField leaves the key and the mark of a delete alone" {
+    keyed+=(pk.fields=id transforms=r "transforms.r.type=$kafka.ReplaceField\$Value")
+    sink 0 "${keyed[@]}" delete.enabled=true transforms.r.exclude=id,a,__deleted
+    has 'output.table.exclude = a'
+    sink 78 "${keyed[@]}" transforms.r.exclude=__deleted
+    sink 78 "${keyed[@]}" transforms.r.renames=id:ID
+    sink 0 "${keyed[@]}" transforms.r.renames=id:ID quote.sql.identifiers=never
+}
+
+@test "a key may be a whole string, or the record's place" {
+    sink 0 "${keyed[@]}" pk.fields=id key.converter=org.apache.kafka.connect.storage.StringConverter
+    has 'key.format = string'
+    sink 0 "${keyed[@]}" pk.mode=kafka
+    has 'output.table.key = none'
+    sink 78 "${keyed[@]}" pk.mode=kafka pk.fields=t,p,o
+    routed 78 t u primary.key.mode=kafka
+}
+
+@test "comments tell of Debezium's versions, the way back and the latency" {
+    sink 0 "${keyed[@]}" "${flat[@]}" delete.enabled=true auto.evolve=true
+    [[ $output == *3.1*'be ignore'*3.2*'be apply'*'way back'*batch.interval.ms* ]]
+    sink 0 "${keyed[@]}" "${flat[@]}" transforms.f.delete.handling.mode=rewrite
+    [[ $output == *3.1*'be mark'*3.2*'be ignore'* ]]
+    sink 0 "${keyed[@]}" "${flat[@]}" delete.enabled=true transforms.f.drop.tombstones=false
+    [[ $output != *'Debezium 3.1'* && $output != *'way back'* ]]
 }

@@ -9,6 +9,7 @@
 #include "connect/connect.h"
 
 #include <assert.h>
+#include <string.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
@@ -32,7 +33,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     const bool is_read =
         output_size > 0 && config_read_text(config, "f", output, output_size, &err);
 
-    assert(is_read == is_translated);
+    /* A variable may be missing here. */
+    assert(is_read == is_translated || (is_translated && strstr(output, "${env:") != NULL));
     config_free(config);
     free(output);
     free(text);
