@@ -162,7 +162,7 @@ static void translate_flattening(struct sink *sink, const char *alias)
  * though, and Java reads .SSSSSS as so many milliseconds. */
 static void translate_timestamp(struct sink *sink, const char *alias)
 {
-    static const char ISO[] = "?(yyyy-MM-dd?(@('T'| )HH:mm:ss?(.SSS)?('Z')))";
+    static const char ISO[] = "?(yyyy-MM-dd@('T'| )HH:mm:ss?(.SSS)?('Z'))";
     const char *target = transform_setting(sink, alias, "target.type");
     const char *unit = transform_setting(sink, alias, "unix.precision");
     const char *format = transform_setting(sink, alias, "format");
@@ -183,6 +183,8 @@ static void translate_timestamp(struct sink *sink, const char *alias)
                     "PostgreSQL may read such a string as another time; a timestamp column drops "
                     "its offset");
     } else if (*sink_take(sink, format) != '\0') {
+        sink_note(sink, "TimestampConverter ignores what a string has beyond its format, such as a "
+                        "fraction. The job reads the whole string");
         sink_note(sink, "TimestampConverter reads a string without a zone as UTC. For a "
                         "timestamptz column, add options=-cTimeZone%3DUTC to output.database");
     }

@@ -221,16 +221,17 @@ END
 }
 
 @test "ValueToKey takes the key from the value" {
-    keyed+=("${flat[@]}" "transforms.k.type=$kafka.ValueToKey" transforms.k.fields=id
+    local all=("${keyed[@]}"
+        "${flat[@]}" "transforms.k.type=$kafka.ValueToKey" transforms.k.fields=id
         "transforms.e.type=$kafka.ExtractField\$Key" transforms.e.field=id
         "transforms.r.type=$kafka.ReplaceField\$Value")
-    sink 0 "${keyed[@]}" transforms=f,k delete.enabled=true
+    sink 0 "${all[@]}" transforms=f,k delete.enabled=true
     has 'output.table.key = value' 'output.table.key.fields = id' 'output.table.deletes = ignore'
-    sink 0 "${keyed[@]}" transforms=r,k,e pk.fields=id transforms.r.renames=n:id
+    sink 0 "${all[@]}" transforms=r,k,e pk.fields=id transforms.r.renames=n:id
     has 'output.table.key.fields = n'
-    sink 78 "${keyed[@]}" transforms=k,e pk.fields=other
-    sink 78 "${keyed[@]}" transforms=k,r transforms.r.renames=id:n
-    sink 78 "${keyed[@]}" transforms=k,f
+    sink 78 "${all[@]}" transforms=k,e pk.fields=other
+    sink 78 "${all[@]}" transforms=k,r transforms.r.renames=id:n
+    sink 78 "${all[@]}" transforms=k,f
 }
 
 @test "TimestampConverter is translated for milliseconds and ISO strings without an offset" {
@@ -243,19 +244,20 @@ END
 0 format=yyyy-MM-dd'T'HH:mm:ss.SSS'Z'
 78 format=yyyy-MM-dd'T'HH:mm:ssXXX
 78 format=yyyy-MM-dd HH:mm:ss.SSSSSS
-78 format=dd/MM/yyyy
+78 format=yyyy-MM-dd
 78 unix.precision=seconds
 78 target.type=Date
 END
 }
 
 @test "ReplaceField leaves the key and the mark of a delete alone" {
-    keyed+=(pk.fields=id transforms=r "transforms.r.type=$kafka.ReplaceField\$Value")
-    sink 0 "${keyed[@]}" delete.enabled=true transforms.r.exclude=id,a,__deleted
+    local all=("${keyed[@]}"
+        pk.fields=id transforms=r "transforms.r.type=$kafka.ReplaceField\$Value")
+    sink 0 "${all[@]}" delete.enabled=true transforms.r.exclude=id,a,__deleted
     has 'output.table.exclude = a'
-    sink 78 "${keyed[@]}" transforms.r.exclude=__deleted
-    sink 78 "${keyed[@]}" transforms.r.renames=id:ID
-    sink 0 "${keyed[@]}" transforms.r.renames=id:ID quote.sql.identifiers=never
+    sink 78 "${all[@]}" transforms.r.exclude=__deleted
+    sink 78 "${all[@]}" transforms.r.renames=id:ID
+    sink 0 "${all[@]}" transforms.r.renames=id:ID quote.sql.identifiers=never
 }
 
 @test "a key may be a whole string, or the record's place" {
