@@ -380,8 +380,10 @@ static bool rows_check_all(struct rows_check *it, struct err *err)
 {
     const struct targets *targets = output_table_targets(it->pipeline->table);
     struct check *check = &it->check;
+    size_t unchecked = 0; /* tables */
 
     for (size_t i = 0; i < targets->count; i++) {
+        const size_t equal_before = it->equal;
         struct reading reading;
         bool ok;
 
@@ -391,6 +393,7 @@ static bool rows_check_all(struct rows_check *it, struct err *err)
         if (!ok) {
             return false;
         }
+        unchecked += it->equal == equal_before ? 1 : 0;
     }
     fprintf(check->out, "# not checked: constraints, triggers, %solder records\n",
             check->config->table.version != NULL ? "output.table.version, " : "");
@@ -402,6 +405,13 @@ static bool rows_check_all(struct rows_check *it, struct err *err)
         return err_set(err, ERR_DECISION, 0,
                        "no row was checked. That needs records before input.start, whose rows the "
                        "role may read and no later record changes");
+    }
+    if (unchecked > 0) {
+        fprintf(check->out,
+                "# incomplete: no row was checked in %zu of %zu tables. No difference in the "
+                "others' rows (%zu)\n",
+                unchecked, targets->count, it->equal);
+        return true;
     }
     fprintf(check->out, "# good: no difference in the rows that were checked (%zu)\n", it->equal);
     return true;

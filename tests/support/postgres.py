@@ -73,6 +73,15 @@ class Database:
             assert time.monotonic() < deadline, (query, found)
             time.sleep(0.05)
 
+    @contextlib.contextmanager
+    def holding(self, sql, then=""):
+        """An open transaction has the locks of `sql`. At the end it runs `then`, and commits."""
+        with subprocess.Popen(self.psql(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as session:
+            print(f"BEGIN; {sql}; SELECT 1;", file=session.stdin, flush=True)
+            assert session.stdout.readline() == "1\n"
+            yield
+            print(f"{then}; COMMIT;", file=session.stdin)
+
     def types(self):
         """{"SCHEMA.TABLE": {column: its type}} of all tables."""
         return dict(self.rows("""

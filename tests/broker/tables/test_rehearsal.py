@@ -1,7 +1,6 @@
 """oncesinkd --check=rows. The tests write the old sink's tables themselves; test_jdbc_sink.py has a real sink."""
 
 import concurrent.futures
-import contextlib
 import subprocess
 
 import pytest
@@ -45,19 +44,10 @@ def rehearse(job, code, *settings, check="rows"):
     return done.stdout + done.stderr
 
 
-@contextlib.contextmanager
-def locked(database, mode, then=""):
-    with subprocess.Popen(database.psql(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as session:
-        print(f"BEGIN; LOCK t IN {mode} MODE; SELECT 1;", file=session.stdin, flush=True)
-        assert session.stdout.readline() == "1\n"
-        yield
-        print(f"{then}; COMMIT;", file=session.stdin)
-
-
 def test_a_right_table_has_no_finding_and_is_only_read(taker, database):
     job = taker(ORDERS, RECORDS)
     before = database.texts()
-    with locked(database, "EXCLUSIVE"):
+    with database.holding("LOCK t IN EXCLUSIVE MODE"):
         said = rehearse(job, 0)
     assert "records: 5; rows equal: 2, deleted: 1, different: 0" in said and "constraints, triggers" in said
     assert database.texts() == before and not list(job.service.folder.glob("*.db*"))
@@ -102,7 +92,7 @@ def test_the_guide_shows_what_it_prints(taker):
 def test_a_row_that_changes_during_the_lookup_does_not_count(taker, database):
     job = taker(ORDERS, RECORDS)
     with concurrent.futures.ThreadPoolExecutor() as pool:
-        with locked(database, "ACCESS EXCLUSIVE", then="UPDATE t SET n = 21 WHERE id = 2; INSERT INTO t VALUES (3)"):
+        with database.holding("LOCK t IN ACCESS EXCLUSIVE MODE", then="UPDATE t SET n = 21 WHERE id = 2; INSERT INTO t VALUES (3)"):
             said = pool.submit(rehearse, job, 0)
             database.await_rows("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() "
                                 "AND wait_event_type = 'Lock' AND query LIKE 'WITH oncesink_rows%'", [(1,)])
@@ -159,8 +149,17 @@ def test_what_proves_nothing_is_no_success(taker, database, name):
     job = taker(ORDERS + f"CREATE ROLE {name} LOGIN PASSWORD 'p'; GRANT INSERT ON t TO {name}", RECORDS[-1:])
     assert "no row was checked" in rehearse(job, 77)
     assert "may not SELECT" in rehearse(job, 77, f"output.database={database.address_for(name + ':p')}")
-    with locked(database, "ACCESS EXCLUSIVE"):
+    with database.holding("LOCK t IN ACCESS EXCLUSIVE MODE"):
         assert "statement timeout" in rehearse(job, 75, f"output.database={database.address}?options=-cstatement_timeout%3D500")
+
+
+def test_the_last_line_tells_of_a_table_that_was_not_checked(taker, database, topics):
+    job = taker(ORDERS, RECORDS)
+    database.run(f'ALTER TABLE t RENAME TO "{job.name}-in"')
+    topics("create_topics", topics={f"{job.name}-empty": {"partitions": 1}})
+    said = rehearse(job, 0, f"input.topics={job.name}-in,{job.name}-empty", "output.table={topic}", "output.create.tables=true")
+    assert "not checked: no record was read" in said
+    assert "# incomplete: no row was checked in 1 of 2 tables" in said and "# good" not in said
 
 
 def test_both_checks_tell_of_records_in_another_format(taker):
