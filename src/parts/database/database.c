@@ -32,6 +32,7 @@
 enum {
     PAUSE_MS = 200,
     WATCH_MS = 60000,
+    WATCH_LATE_MS = 10000,    /* a batch may put off a look for so long */
     TRANSIENT_TRIES_MAX = 10, /* tries after postgres_may_be_transient */
 };
 
@@ -339,27 +340,47 @@ bool database_check_group(struct runtime *runtime, struct err *err)
                                       &patience, err);
 }
 
-bool database_watch_group(struct database *database, struct err *err)
+/* A look that finds a second writer stays due, so a batch that is tried again meets it again. */
+static bool database_look_at_group(struct database *database, bool is_writing, struct err *err)
 {
+    struct runtime *runtime = &database->job->runtime;
+    struct patience patience = loop_patience(&runtime->loop, -1);
+    rd_kafka_t *admin = runtime->admin[SIDE_INPUTS];
     struct shared_offsets held = {0};
-    struct runtime *runtime;
     bool ok;
 
+    if (database->is_shared) {
+        database_list_held(database, &held);
+        ok = second_writer_check_shared(admin, runtime->config, &held, err);
+        shared_offsets_deinit(&held);
+    } else {
+        ok = second_writer_check_ledger(admin, runtime->config, runtime->ledger,
+                                        is_writing ? NULL : &patience, err);
+    }
+    if (ok) {
+        database->watch_ms = clock_now_ms(&runtime->clock) + WATCH_MS;
+        database->watched_inputs = database->job->topics.inputs.count;
+    }
+    return ok;
+}
+
+bool database_watch_group(struct database *database, struct err *err)
+{
     if (database == NULL || !second_writer_is_watched(database->job->runtime.config) ||
-        (clock_monotonic_ms() < database->watch_ms &&
+        (clock_now_ms(&database->job->runtime.clock) < database->watch_ms &&
          database->watched_inputs == database->job->topics.inputs.count)) {
         return true;
     }
-    runtime = &database->job->runtime;
-    database->watch_ms = clock_monotonic_ms() + WATCH_MS;
-    database->watched_inputs = database->job->topics.inputs.count;
-    if (!database->is_shared) {
-        return database_check_group(runtime, err);
-    }
-    database_list_held(database, &held);
-    ok = second_writer_check_shared(runtime->admin[SIDE_INPUTS], runtime->config, &held, err);
-    shared_offsets_deinit(&held);
-    return ok;
+    return database_look_at_group(database, false, err);
+}
+
+bool database_watch_before_commit(struct database *database, struct err *err)
+{
+    const struct runtime *runtime = &database->job->runtime;
+
+    return !second_writer_is_watched(runtime->config) ||
+           clock_now_ms(&runtime->clock) < database->watch_ms + WATCH_LATE_MS ||
+           database_look_at_group(database, true, err);
 }
 
 static bool database_create(struct database *database, void *arg, struct err *err)
@@ -508,7 +529,8 @@ static bool database_write(struct database *database, void *arg, struct err *err
     began_ms = clock_monotonic_ms();
     database_refused_init(&refused, job);
     ok = database_write_rows(database, &refused, err) && failpoint("database-after-rows", err) &&
-         delivery_await_disk(&job->delivery, true, err) && database_refused_store(&refused, err) &&
+         delivery_await_disk(&job->delivery, true, err) &&
+         database_watch_before_commit(database, err) && database_refused_store(&refused, err) &&
          database_commit(database, err);
     database_refused_deinit(&refused);
     database_limit_learn(database, began_ms, ok, err);

@@ -47,7 +47,7 @@ struct database {
     bool is_shared;
     bool is_altered_for_staged;
     bool has_noted_tables;
-    int64_t watch_ms;      /* CLOCK_MONOTONIC: when database_watch_group is due next */
+    int64_t watch_ms;      /* job clock: when database_watch_group is due next */
     size_t watched_inputs; /* how many partitions the job had at its last look */
 
     /* The rest is a member's. */
@@ -94,6 +94,10 @@ MUST_CHECK bool database_agree_on_key(struct database *database, struct err *err
 
 /* For postgres_job.tables. The caller frees the text. */
 MUST_CHECK bool database_list_tables(struct database *database, char **json_out, struct err *err);
+
+/* As database_watch_group, in the transaction of a batch that has waited far beyond the time for a
+ * look. A quick batch is finished first: a stop with a batch in doubt leaves fewer ways on. */
+MUST_CHECK bool database_watch_before_commit(struct database *database, struct err *err);
 
 /* Connects, unless it is connected. */
 MUST_CHECK bool database_reach(struct database *database, struct err *err);

@@ -305,7 +305,7 @@ static bool write_attempt(struct database *database, void *arg, struct err *err)
     database_refused_in_member(&refused, database->retried, database->retried_count);
     ok = database_write_rows(database, &refused, err) && failpoint("database-after-rows", err) &&
          database_entries_put(database, &refused, err) &&
-         failpoint("database-before-commit", err) &&
+         database_watch_before_commit(database, err) && failpoint("database-before-commit", err) &&
          postgres_run(postgres, mem_text("COMMIT"), err) && failpoint("database-after-commit", err);
     if (ok) {
         database_refused_report(&refused);

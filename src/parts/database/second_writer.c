@@ -36,7 +36,7 @@ struct overlap {
     struct buffer ahead; /* those that only the group has written, */
     struct buffer skips; /* … and the options that skip them */
     bool is_behind;      /* in some partition, the job has written more */
-    bool has_offset;
+    bool has_members;
 };
 
 bool second_writer_is_watched(const struct config *config)
@@ -60,15 +60,42 @@ static void position_deinit(struct position *position)
 
 /* ---- a watched group ---- */
 
-static void overlap_list(struct buffer *list, const struct group_offset *item, int64_t from,
-                         int64_t until)
+/* A range that the message has no room for gets a warning. `who` has written it. */
+static void overlap_list(struct buffer *list, const char *who, const struct group_offset *item,
+                         int64_t from, int64_t until)
 {
-    if (from < until && list->size < LIST_BYTES_MAX) {
-        strbuf_list(list, ", ", "%" PRId64 " to %" PRId64 " of '%s'[%" PRId32 "]", from, until - 1,
-                    item->topic, item->partition);
+    char *range;
+
+    if (from >= until) {
+        return;
+    }
+    range = mem_print("%" PRId64 " to %" PRId64 " of '%s'[%" PRId32 "]", from, until - 1,
+                      item->topic, item->partition);
+    if (list->size >= LIST_BYTES_MAX) {
+        log_warning("%s may have written offsets %s", who, range);
+    } else {
+        strbuf_list(list, ", ", "%s", range);
         if (list->size >= LIST_BYTES_MAX) {
-            strbuf_add(list, ", and maybe more");
+            strbuf_add(list, ", and any in the warnings");
         }
+    }
+    free(range);
+}
+
+/* `theirs`: the group's offset. A member writes before it commits, and goes on when the job has
+ * stopped. So it may repeat all that the job has written. */
+static void overlap_add(struct overlap *overlap, const struct group_offset *theirs, int64_t began,
+                        int64_t next)
+{
+    const int64_t offset = theirs->offset;
+
+    overlap->is_behind |= offset < next && next > 0;
+    overlap_list(&overlap->both, "both the connector and the job", theirs, began,
+                 offset < next && !overlap->has_members ? offset : next);
+    if (offset > began && offset > next) {
+        overlap_list(&overlap->ahead, "only the connector", theirs, next, offset);
+        strbuf_add(&overlap->skips, " --to '%s[%" PRId32 "]=%" PRId64 "'", theirs->topic,
+                   theirs->partition, offset);
     }
 }
 
@@ -77,6 +104,8 @@ static struct overlap overlap_find(rd_kafka_t *admin, const char *group,
 {
     struct group_offset *items = mem_array(position->count, sizeof(*items));
     struct overlap overlap = {0};
+    bool has_offset = false;
+    enum group_use use;
     struct err trouble;
     bool ok;
 
@@ -88,22 +117,14 @@ static struct overlap overlap_find(rd_kafka_t *admin, const char *group,
     if (!ok) {
         log_warning("cannot look for a second writer in group '%s': %s", group, trouble.text);
     }
-    for (size_t i = 0; ok && i < position->count; i++) {
-        const int64_t theirs = items[i].offset;
-        const int64_t began = position->began[i];
-        const int64_t next = position->next[i].offset;
-
-        overlap.has_offset |= theirs >= 0;
-        overlap.is_behind |= theirs < next && next > 0;
-        if (theirs <= began) {
-            continue;
-        }
-        overlap_list(&overlap.both, &items[i], began, theirs < next ? theirs : next);
-        overlap_list(&overlap.ahead, &items[i], next, theirs);
-        if (theirs > next) {
-            strbuf_add(&overlap.skips, " --to '%s[%" PRId32 "]=%" PRId64 "'", items[i].topic,
-                       items[i].partition, theirs);
-        }
+    for (size_t i = 0; i < position->count; i++) {
+        items[i].offset = ok ? items[i].offset : -1;
+        has_offset |= items[i].offset >= 0;
+    }
+    overlap.has_members = group_members_ask_use(admin, group, has_offset, &LOOK, &use, &trouble) &&
+                          use == GROUP_USE_MEMBERS;
+    for (size_t i = 0; i < position->count; i++) {
+        overlap_add(&overlap, &items[i], position->began[i], position->next[i].offset);
     }
     free(items);
     return overlap;
@@ -142,12 +163,7 @@ static bool position_check_watched(rd_kafka_t *admin, const struct config *confi
 {
     struct overlap overlap = overlap_find(admin, config->start_group, position);
     struct buffer text = {0};
-    enum group_use use;
-    struct err ignored;
-    const bool has_members = group_members_ask_use(admin, config->start_group, overlap.has_offset,
-                                                   &LOOK, &use, &ignored) &&
-                             use == GROUP_USE_MEMBERS;
-    const bool ok = !has_members && overlap.both.size == 0 && overlap.ahead.size == 0;
+    const bool ok = !overlap.has_members && overlap.both.size == 0 && overlap.ahead.size == 0;
 
     if (overlap.both.size > 0) {
         strbuf_add(&text, "Both it and the job may have written offsets %s. ",
@@ -159,7 +175,7 @@ static bool position_check_watched(rd_kafka_t *admin, const struct config *confi
     if (!ok && position->is_shared) {
         strbuf_add(&text, "Both may have written all offsets from the takeover up to the job's. ");
     }
-    if (has_members) {
+    if (overlap.has_members) {
         strbuf_add(&text, "Stop or delete the connector, then start again. If the group fills "
                           "other tables, remove input.start.takeover");
     } else if (!ok) {
@@ -167,7 +183,7 @@ static bool position_check_watched(rd_kafka_t *admin, const struct config *confi
     }
     if (!ok) {
         err_set(err, ERR_DECISION, 0, "the tables have a second writer: group '%s' %s. %s",
-                config->start_group, has_members ? "has members" : "has read on",
+                config->start_group, overlap.has_members ? "has members" : "has read on",
                 strbuf_text(&text));
     }
     buffer_deinit(&text);
@@ -267,7 +283,8 @@ static bool position_load(struct position *position, const struct config *config
     /* A job that doesn't watch the group needs PostgreSQL's answer only for its first batch. */
     if (ok && in_doubt && batch.is_staged && config->database != NULL &&
         (config->start_takeover || batch.number == 1)) {
-        ok = database_lacks_batch(config, ledger, patience, &is_lacking, err);
+        is_lacking = patience == NULL;
+        ok = is_lacking || database_lacks_batch(config, ledger, patience, &is_lacking, err);
     }
     for (size_t i = 0; ok && i < inputs->count; i++) {
         const struct ledger_input *input = &inputs->items[i];

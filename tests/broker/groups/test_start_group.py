@@ -1,15 +1,20 @@
 """input.start = group:NAME (I6): each kind of job goes on where a connector has stopped."""
 
+import concurrent.futures
 import json
 import re
 import shlex
+import struct
 import subprocess
 
 import pytest
 
+from full import FULL, in_full_size
+from proxy import Api, answer
 from recover import recover
 from service import program, wait_until
 from shared_sql import POD, Crew, group_offsets, holders, lose_ledger, set_offsets
+from sql_case import Case, encoded
 
 SEND = {"sql": "INSERT INTO output (value) SELECT value FROM batch;"}
 KINDS = {
@@ -296,6 +301,21 @@ def test_the_way_back_needs_a_stopped_job_and_the_same_topic(taker, topics, kind
     assert (refused.code, refused.text) == (77, "") and "created again" in refused.complaint
 
 
+def await_lock_wait(database):
+    database.await_rows("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND wait_event_type = 'Lock'", [(1,)])
+
+
+@pytest.mark.parametrize("kind", ["database", "shared_database"] if FULL else ["database"])
+def test_the_way_back_waits_for_a_commit_that_is_under_way(taker, database, kind):
+    job = taker(kind)
+    job.until_end()
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        with database.holding(f"UPDATE {'oncesink_offset' if 'shared' in kind else 'oncesink_job'} SET job = job"):
+            offsets = pool.submit(way_back, job)
+            await_lock_wait(database)
+        assert offsets.result() == {0: 3, 1: 3, 2: 3}
+
+
 # I8, the second writer
 
 TAKEOVER = {"input.start.takeover": "true"}
@@ -323,6 +343,54 @@ def test_a_member_of_the_connectors_group_stops_the_job_and_a_missing_group_does
     job.feed((None, {"n": 3}), partition=0)
     job.until_end(77)
     assert "has members" in job.service.log() and job.written() == REST
+    # The member has committed nothing, but may have written.
+    assert "shared" in kind or f"written offsets 2 to 2 of '{job.topic}'[0], 0 to 2 of '{job.topic}'[2]. " in job.service.log()
+
+
+def test_the_log_names_the_offsets_of_each_of_many_partitions(new_case, database):
+    database.run("CREATE TABLE t (n int)")
+    job = new_case({"in": 20}, **TAKEOVER, **{"output.database": database.address, "output.table": "t"})
+    job.topic, job.connector = f"{job.name}-in", f"connect-{job.name}"
+    job.service.settings["input.start"] = f"group:{job.connector}"
+    job.topics("produce", records=[{"topic": job.topic, "partition": n, "value": encoded({"n": n})} for n in range(20)])
+    for offset, code in (0, 0), (1, 77):
+        commit(job, dict.fromkeys(range(20), offset))
+        job.until_end(code)
+    assert all(f"0 to 0 of '{job.topic}'[{n}]" in job.service.log() for n in range(20)), job.service.log()
+
+
+@pytest.mark.parametrize("kind", ["database", "shared_database"])
+def test_a_batch_that_has_waited_long_is_not_committed_after_the_connector_has_written_it(taker, database, topics, kind):
+    job = taker(kind)
+    job.service.settings.update(TAKEOVER)
+    clock = job.service.folder / "ahead"
+    clock.touch()
+    with database.holding("LOCK t IN SHARE MODE"):
+        job.service.start(environment={"ONCESINK_CLOCK_JUMP": str(clock)})
+        await_lock_wait(database)
+        commit(job, {2: 2})
+        theirs = topics("group_offsets", group=job.connector)
+        clock.write_text("70000")
+    assert job.service.wait() == 77 and not job.written()
+    assert f"ahead of the job by offsets 0 to 1 of '{job.topic}'[2]" in job.service.log()
+    assert topics("group_offsets", group=job.connector) == theirs
+
+
+@in_full_size
+def test_a_group_that_does_not_answer_stops_nothing(proxied, peer, database, tmp_path, name):
+    kafka, proxy = proxied
+    database.run("CREATE TABLE t (n int)")
+    job = Case(peer.at(kafka.bootstrap), tmp_path, name, {"in": 1}, **TAKEOVER, **{
+        "bootstrap.servers": kafka.proxied_bootstrap, "input.start": f"group:connect-{name}",
+        "output.database": database.address, "output.table": "t"})
+    job.topics("alter_group", group=f"connect-{name}", offsets={f"{name}-in": {0: 0}})
+    job.until_end()
+    job.feed((None, {"n": 1}))
+    no_coordinator = struct.pack(">ihhihi", 0, 15, -1, -1, 0, -1)       # COORDINATOR_NOT_AVAILABLE
+    proxy.add(answer(lambda _: no_coordinator), Api.FIND_COORDINATOR, times=None,
+              when=lambda request: f"connect-{name}".encode() in request.frame)
+    job.until_end()
+    assert "cannot look for a second writer" in job.service.log() and database.rows("SELECT n FROM t") == [(1,)]
 
 
 @pytest.mark.parametrize("way", ["skip", "new job"])
