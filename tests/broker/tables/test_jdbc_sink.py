@@ -3,11 +3,14 @@
 Two sinks with the same settings fill two databases from the same topics. One of them, the twin, is never stopped.
 The other database must equal the twin's when the job has filled it, and again when its sink is back.
 The commands come from the guide's text. CI runs the sink without keys, where each repeated record shows.
+The later tests have no twin: they give the rehearsal something to find, and resume a sink beside the job.
 """
 
 import collections
 import contextlib
+import json
 import os
+import re
 import shlex
 import signal
 import subprocess
@@ -21,6 +24,7 @@ from full import FULL
 from kafka import die_with_parent
 from manual import blocks
 from service import BUILD
+from sql_case import decoded
 
 GUIDE = "oncesink-jdbc.7"
 PREFIX = "Store"
@@ -41,6 +45,14 @@ ALTER TABLE "PageViews" REPLICA IDENTITY FULL;
 INSERT INTO "Customers" SELECT -n, 'Last', n FROM generate_series(1, 8) n;
 INSERT INTO "OrderLines" SELECT -n, 1 FROM generate_series(1, 8) n;
 CREATE SEQUENCE steps;
+
+-- The load leaves these alone.
+CREATE TABLE sales (id int PRIMARY KEY, shop int NOT NULL, buyer text, paid timestamp);
+CREATE TABLE refunds (LIKE sales INCLUDING ALL);
+CREATE TABLE visits (id serial PRIMARY KEY);
+INSERT INTO sales SELECT n, n % 2, 'Ada', '2026-03-01 10:00' FROM generate_series(1, 6) n;
+INSERT INTO refunds SELECT * FROM sales WHERE id = 1;
+INSERT INTO visits SELECT FROM generate_series(1, 10);
 
 -- Each step adds rows, and changes or deletes older ones. No later step hides that one was lost.
 CREATE PROCEDURE step(n int DEFAULT nextval('steps')) LANGUAGE sql AS $$
@@ -68,6 +80,7 @@ UPDATE "OrderLines" SET weight = weight WHERE "orderId" < 0;
 """
 
 CUSTOMERS, LINES, VIEWS = (f"{PREFIX}.public.{table}" for table in ("Customers", "OrderLines", "PageViews"))
+SALES, REFUNDS, VISITS = (f"{PREFIX}.public.{table}" for table in ("sales", "refunds", "visits"))
 UPSERTS = {"topics": f"{CUSTOMERS},{LINES}", "insert.mode": "upsert", "primary.key.mode": "record_key"}
 TRANSFORMS = "org.apache.kafka.connect.transforms"
 FLATTEN = "io.debezium.transforms.ExtractNewRecordState"
@@ -121,10 +134,10 @@ def add_sink(connect, postgres, name, settings):
 class Takeover:
     """The connectors NAME and NAME-twin, and the job NAME."""
 
-    def __init__(self, capture, postgres, folder, name, sink):
+    def __init__(self, capture, postgres, folder, name, sink, has_twin=True):
         self.capture, self.connect, self.folder, self.name, self.sink = capture, capture.connect, folder, name, sink
         self.database = add_sink(self.connect, postgres, name, sink.settings)
-        self.twin = add_sink(self.connect, postgres, f"{name}-twin", sink.settings)
+        self.twin = add_sink(self.connect, postgres, f"{name}-twin", sink.settings) if has_twin else None
         self.job, self.log_path = None, folder / "oncesinkd.log"
         self.shell_options = {"cwd": folder, "stdin": subprocess.DEVNULL,
                               "env": {**os.environ, "PATH": f"{BUILD}:{os.environ['PATH']}", "no_proxy": "*"}}
@@ -135,7 +148,8 @@ class Takeover:
             self.job.wait()
             print(self.log_path.read_text())
         self.connect.remove(self.name)
-        self.connect.remove(f"{self.name}-twin")
+        if self.twin:
+            self.connect.remove(f"{self.name}-twin")
 
     def steps(self, heading):
         return [block.replace("http://localhost:8083", self.connect.url).replace("shop-sink", self.name)
@@ -145,13 +159,27 @@ class Takeover:
         for commands in steps:
             subprocess.run(["bash", "-ec", commands], timeout=WAIT_S_MAX, check=True, **self.shell_options)
 
-    def translate(self):
+    def translate(self, instead=None):
+        """instead: settings that the translation gets in place of the sink's."""
         commands, settings = self.steps("Translate")
-        self.shell(commands)
+        fetch, translate = commands.splitlines()
+        self.shell(fetch)
+        if instead:
+            file = self.folder / "sink.json"
+            rest = {name: value for name, value in json.loads(file.read_text()).items() if name not in self.sink.settings}
+            file.write_text(json.dumps({**rest, **instead}))
+        self.shell(translate)
         with (self.folder / "sink.conf").open("a") as file:
             file.write(settings.replace("/etc/oncesink", str(self.folder)))
         (self.folder / "sink.password").touch(0o600)
         (self.folder / "sink.password").write_text(PASSWORD)
+
+    def rehearse(self, code):
+        done = subprocess.run(shlex.split(self.steps("Rehearse")[0]), capture_output=True, text=True, timeout=WAIT_S_MAX,
+                              **self.shell_options)
+        print(done.stdout, done.stderr)
+        assert done.returncode == code
+        return done.stdout
 
     def stop_connector(self):
         def has_stopped():
@@ -211,7 +239,7 @@ def test_the_tables_equal_those_of_a_sink_that_never_stopped(capture, postgres, 
         with takeover.load():
             takeover.await_changes()
             takeover.await_group(f"connect-{name}")
-            takeover.shell(takeover.steps("Rehearse")[0])
+            assert "# good" in takeover.rehearse(0)
             takeover.stop_connector()
             takeover.shell(*takeover.steps("Check"))
             takeover.start_job()
@@ -232,3 +260,64 @@ def test_the_tables_equal_those_of_a_sink_that_never_stopped(capture, postgres, 
         takeover.start_job()    # by mistake, beside the connector
         assert takeover.job.wait(WAIT_S_MAX) == 77 and "a second writer" in takeover.log_path.read_text()
         takeover.assert_equals_twin()
+
+
+BELIEVED = {**UPSERTS, "topics": SALES, "transforms": "flat", "transforms.flat.type": FLATTEN}
+# What the sink does beyond that, and the finding.
+SURPRISES = {
+    "time zone": ({"transforms": "zone,flat", "transforms.zone.type": "io.debezium.transforms.TimezoneConverter",
+                   "transforms.zone.converted.timezone": "+09:00"}, "the column paid differs (6)"),
+    "key": ({"primary.key.mode": "record_value", "primary.key.fields": "shop"}, "id: a field of the record's key that the table's key lacks"),
+    "transform": ({"transforms": "flat,mask", "transforms.mask.type": f"{TRANSFORMS}.MaskField$Value",
+                   "transforms.mask.fields": "buyer", "transforms.mask.replacement": "***"}, "the column buyer differs (6)"),
+}
+
+
+@pytest.mark.parametrize("kind", SURPRISES)
+def test_the_rehearsal_finds_what_the_translation_was_not_told(capture, postgres, tmp_path, name, kind):
+    more, finding = SURPRISES[kind]
+    sink = Sink([SALES], {**BELIEVED, **more})
+    with contextlib.closing(Takeover(capture, postgres, tmp_path, name, sink, has_twin=False)) as takeover:
+        takeover.await_group(f"connect-{name}")
+        takeover.translate(BELIEVED)
+        found, = re.findall(r"^ +! (.*)", takeover.rehearse(77), re.M)
+        assert finding in found
+
+
+def test_the_rehearsal_tells_the_right_table_from_one_with_the_same_columns(capture, postgres, tmp_path, name):
+    sink = Sink([SALES, REFUNDS], {**BELIEVED, "topics": f"{SALES},{REFUNDS}"})
+    with contextlib.closing(Takeover(capture, postgres, tmp_path, name, sink, has_twin=False)) as takeover:
+        takeover.await_group(f"connect-{name}")
+        takeover.translate(BELIEVED)
+        assert "rows equal: 6," in takeover.rehearse(0)
+        takeover.translate({**BELIEVED, "collection.name.format": "store_public_refunds"})
+        assert "! a row is missing (5)" in takeover.rehearse(77)
+
+
+def test_a_resumed_connector_stops_the_running_job_which_names_the_doubled_records(capture, postgres, topics, tmp_path, name):
+    def visit(rows_then):
+        capture.source.run("INSERT INTO visits SELECT FROM generate_series(1, 10)")
+        takeover.database.await_rows("SELECT count(*) FROM store_public_visits", [(rows_then,)])
+
+    sink, clock = Sink([VISITS], {"topics": VISITS}), tmp_path / "ahead"
+    with contextlib.closing(Takeover(capture, postgres, tmp_path, name, sink, has_twin=False)) as takeover:
+        takeover.await_group(f"connect-{name}")
+        takeover.translate()
+        takeover.stop_connector()
+        clock.touch()
+        takeover.shell_options["env"]["ONCESINK_CLOCK_JUMP"] = str(clock)
+        takeover.start_job()
+        visit(20)       # only the job writes
+        assert capture.connect.ask("PUT", f"/connectors/{name}/resume")[0] == 202
+        visit(50)       # both do
+        clock.write_text("60000")
+        assert takeover.job.wait(WAIT_S_MAX) == 77
+        visit(60)       # only the connector does
+
+        ranges, = re.findall(r"Both it and the job may have written offsets (.*?)\. ", takeover.log_path.read_text())
+        named = {(int(partition), offset) for first, last, partition in re.findall(rf"(\d+) to (\d+) of '{VISITS}'\[(\d)\]", ranges)
+                 for offset in range(int(first), int(last) + 1)}
+        records = topics("fetch", isolation="read_committed", to={VISITS: capture.ends()[VISITS]})["records"]
+        places = {json.loads(decoded(each["key"]))["payload"]["id"]: (each["partition"], each["offset"]) for each in records}
+        doubled = takeover.database.rows("SELECT id FROM store_public_visits GROUP BY id HAVING count(*) > 1")
+        assert len(doubled) == 20 and named == {places[number] for number, in doubled}
