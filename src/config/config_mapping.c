@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "base/text.h"
+#include "config/config_match.h"
 #include "config/config_table.h"
 
 #include <string.h>
@@ -141,7 +142,7 @@ bool config_mapping_check(const struct config *config, struct err *err)
 {
     const struct table_settings *table = &config->table;
 
-    if (!check_rules(config, err)) {
+    if (!check_rules(config, err) || !config_match_check(config, err)) {
         return false;
     }
     if (table->key_fields != NULL && table->key != TABLE_KEY_KEY && table->key != TABLE_KEY_VALUE) {

@@ -21,6 +21,7 @@ static bool names_the_job(const char *name)
                                         "input.topics",
                                         "output.topic",
                                         "output.table",
+                                        "output.table.match",
                                         "error.topic",
                                         "pipeline.sql",
                                         "bootstrap.servers",

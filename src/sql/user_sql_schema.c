@@ -278,7 +278,7 @@ static const char *table_topic(const struct targets *targets, const char *table)
         const struct target *target = targets->items[i];
 
         if (strcasecmp(target->name, table) == 0 && target->topics.count == 1 &&
-            strchr(targets->config->output_table, '{') != NULL) {
+            !mapping_has_one_table(targets->config)) {
             return target->topics.items[0];
         }
     }

@@ -2,7 +2,9 @@
 
 #include "base/count.h"
 #include "base/mem.h"
+#include "base/strbuf.h"
 #include "config/config_mapping.h"
+#include "config/config_match.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -38,6 +40,47 @@ char *mapping_name(enum table_names_setting names, const char *name)
     return spelled;
 }
 
+bool mapping_has_one_table(const struct config *config)
+{
+    return config->table.match == NULL && strchr(config->output_table, '{') == NULL;
+}
+
+char *mapping_pattern(const struct config *config, const char *topic)
+{
+    const char *pattern = config->output_table;
+    struct buffer filled = {0};
+
+    if (config->table.match == NULL) {
+        return mem_text(pattern);
+    }
+    for (const char *at = pattern; *at != '\0'; at++) {
+        const int number = config_match_placeholder(at);
+        char *group = config_match_group(config->table.match, topic, number);
+
+        if (group != NULL && number != 0) {
+            char *spelled = mapping_name(config->table.names, group);
+
+            for (const char *letter = spelled; *letter != '\0'; letter++) {
+                strbuf_add(&filled, "%c", *letter == '.' ? '_' : *letter);
+            }
+            free(spelled);
+            at += 2;
+        } else if (group != NULL && (*at != '.' || filled.size > 0)) { /* no empty schema */
+            strbuf_add(&filled, "%c", *at);
+        }
+        free(group);
+    }
+    if (filled.size > 0 && strbuf_text(&filled)[filled.size - 1] != '.') {
+        return strbuf_take(&filled);
+    }
+    free(filled.at);
+
+    /* The topic doesn't match, or its groups leave no name. A schema that is spelled out stays. */
+    const size_t size = strcspn(pattern, ".{");
+
+    return mem_print("%.*s{topic}", pattern[size] == '.' ? (int)size + 1 : 0, pattern);
+}
+
 char *mapping_table(enum table_names_setting names, const char *pattern, const char *topic)
 {
     char *spelled = mapping_name(names, topic);
@@ -53,6 +96,15 @@ char *mapping_table(enum table_names_setting names, const char *pattern, const c
     free(rest);
     free(whole);
     free(spelled);
+    return table;
+}
+
+char *mapping_topic_table(const struct config *config, const char *topic)
+{
+    char *pattern = mapping_pattern(config, topic);
+    char *table = mapping_table(config->table.names, pattern, topic);
+
+    free(pattern);
     return table;
 }
 
@@ -85,7 +137,7 @@ static const char *entry_own_field(const struct mapping_scope *scope, const char
     const char *field = entry_behind(entry, scope->topic, compare);
 
     if (field == NULL && strchr(entry, '.') != NULL) {
-        char *table = mapping_table(config->table.names, config->output_table, scope->topic);
+        char *table = mapping_topic_table(config, scope->topic);
 
         field = entry_behind(entry, table, compare);
         free(table);
@@ -129,7 +181,7 @@ static const char *entry_root_field(const struct mapping_scope *scope, const cha
     for (const char *at = entry, *dot; field == NULL && (dot = strchr(at, '.')) != NULL;
          at = dot + 1) {
         char *topic = mem_print("%.*s%.*s", prefix, scope->topic, (int)(dot - at), at);
-        char *table = mapping_table(config->table.names, config->output_table, topic);
+        char *table = mapping_topic_table(config, topic);
 
         if (strcmp(name_last_part(table), name_last_part(root)) == 0) {
             field = entry_own_field(&(struct mapping_scope){.config = config, .topic = topic},

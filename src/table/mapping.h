@@ -1,5 +1,5 @@
-/* The *mapping* turns a topic and its fields into a table and its columns: output.table.names,
- * rename, exclude, include and key.fields.
+/* The *mapping* turns a topic and its fields into a table and its columns: output.table.match,
+ * names, rename, exclude, include and key.fields.
  *
  * An entry of these lists is FIELD or TABLE.FIELD, as the records spell them. TABLE is the topic's
  * name or the name of the table that it fills, or the end of either behind a dot. An entry with a
@@ -25,8 +25,18 @@ bool mapping_is_set(const struct table_settings *settings);
 /* The name as output.table.names spells it. Only ASCII letters change, as in PostgreSQL. */
 char *mapping_name(enum table_names_setting names, const char *name);
 
-/* As config_table_name, for output.table or a part of it. What the pattern spells out stays. */
+/* True: output.table is one table for all topics. */
+bool mapping_has_one_table(const struct config *config);
+
+/* output.table as it holds for this topic: with the groups of output.table.match filled in. Their
+ * dots become '_', so only the setting's own dot separates a schema. */
+char *mapping_pattern(const struct config *config, const char *topic);
+
+/* As config_table_name, for such a pattern or a part of it. What the pattern spells out stays. */
 char *mapping_table(enum table_names_setting names, const char *pattern, const char *topic);
+
+/* Both in turn: the topic's TABLE or SCHEMA.TABLE, without quotes. */
+char *mapping_topic_table(const struct config *config, const char *topic);
 
 /* The name of the field's column, also if the field is excluded. It isn't truncated. */
 char *mapping_column(const struct mapping_scope *scope, const char *field);

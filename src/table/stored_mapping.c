@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/strbuf.h"
 #include "config/config_mapping.h"
+#include "config/config_match.h"
 #include "config/config_table.h"
 #include "table/mapping.h"
 #include "table/soft_delete.h"
@@ -66,6 +67,10 @@ char *stored_mapping_write(const struct config *config, const char *stored)
     struct buffer text = {0};
 
     stored_add_word(&text, "output.table.rules", (int)settings->rules);
+    if (settings->match != NULL) { /* the groups mean nothing without their places */
+        strbuf_add(&text, "output.table = %s\noutput.table.match = %s\n", config->output_table,
+                   settings->match);
+    }
     stored_add_word(&text, "output.table.names", (int)settings->names);
     stored_add_list(&text, "output.table.rename", settings->rename);
     stored_add_list(&text, "output.table.exclude", settings->exclude);
@@ -131,6 +136,8 @@ bool stored_mapping_check_same(const struct config *config, const char *stored, 
 struct moves {
     const struct table_catalog *catalog;
     const struct config *old, *now;
+    const struct targets *targets; /* of `now` */
+    struct targets *old_targets;
     const char *topic;
     struct table_def *def; /* of the topic's table */
     struct strlist statements;
@@ -252,7 +259,7 @@ static bool moves_add_table(struct moves *moves, const struct target *old, const
     if (moves->def->release != RELEASE_NONE) {
         return err_set(
             err, ERR_SETTINGS, 0,
-            "output.table.names would rename the table %s. But the job knows only by that name "
+            "the new mapping would rename the table %s. But the job knows only by that name "
             "that it has the forms of release 0.3: use output.table.rename for its columns",
             old->name);
     }
@@ -293,6 +300,36 @@ static bool moves_check_rules(const struct moves *moves, struct err *err)
                    def->name, was_appended ? "with" : "without", def->root_name);
 }
 
+/* The topic leaves the filled table `old`. With output.table.match, renaming that table may be
+ * wrong for other topics. */
+static bool moves_check_others(const struct moves *moves, const struct target *old,
+                               const struct target *now, bool *may_rename_out, struct err *err)
+{
+    const struct targets *targets = moves->targets;
+    const char *coming = NULL;
+
+    for (size_t i = 0; i < targets->topic_count; i++) {
+        const struct topic_target *other = targets->topics[i];
+
+        if (targets_find(moves->old_targets, other->topic) == old && other->target != now) {
+            log_warning("the topic '%s' now fills %s. Its earlier rows stay in %s, which it has "
+                        "shared with '%s'",
+                        moves->topic, now->name, old->name, other->topic);
+            *may_rename_out = false;
+            return true;
+        }
+        if (dialect_is_same_name(targets->dialect, other->target->name, old->name)) {
+            coming = other->topic;
+        }
+    }
+    *may_rename_out = true;
+    return coming == NULL || /* the catalog wouldn't show whether the ALTER has run */
+           err_set(err, ERR_SETTINGS, 0,
+                   "the new mapping takes the filled table %s from the topic '%s', and gives it to "
+                   "'%s'. Do that in two starts: first give the tables names that are new",
+                   old->name, moves->topic, coming);
+}
+
 static bool moves_check_table(struct moves *moves, const struct target *old,
                               const struct target *now, struct err *err)
 {
@@ -305,6 +342,9 @@ static bool moves_check_table(struct moves *moves, const struct target *old,
 
     if (ok && old_def != NULL && !dialect_is_same_name(old_def->dialect, old->name, now->name)) {
         ok = catalog->has_values(catalog->arg, old_def, NULL, &is_left, err);
+    }
+    if (ok && is_left && (moves->old->table.match != NULL || moves->now->table.match != NULL)) {
+        ok = moves_check_others(moves, old, now, &is_left, err);
     }
     moves->def = is_left ? old_def : def;
     ok = ok && (moves->def == NULL || moves_check_rules(moves, err));
@@ -337,18 +377,31 @@ static void stored_warn_of_exclusions(const struct table_settings *settings, con
 bool stored_mapping_check_moves(const struct targets *targets, const char *stored,
                                 const struct table_catalog *catalog, struct err *err)
 {
+    char *table = stored_value(stored, "output.table = ");
     struct config old = {
         .database = targets->config->database,
-        .output_table = targets->config->output_table,
+        .output_table = table != NULL ? table : targets->config->output_table,
         .table = {.rules = strstr(stored, "output.table.rules = append\n") != NULL
                                ? TABLE_RULES_APPEND
                                : TABLE_RULES_DEFAULT,
+                  .match = stored_value(stored, "output.table.match = "),
                   .names = stored_names(stored),
                   .rename = stored_value(stored, "output.table.rename = "),
                   .deleted_column = stored_value(stored, "output.table.deleted.column = ")},
     };
+
+    /* output.table has changed, too, from a value that isn't stored. So no old name is known. */
+    if (table == NULL && old.table.match == NULL &&
+        config_match_last_placeholder(old.output_table) != 0) {
+        old.table.match = mem_text(targets->config->table.match);
+    }
+
     struct targets *old_targets = targets_new(&old);
-    struct moves moves = {.catalog = catalog, .old = &old, .now = targets->config};
+    struct moves moves = {.catalog = catalog,
+                          .old = &old,
+                          .now = targets->config,
+                          .targets = targets,
+                          .old_targets = old_targets};
     bool ok = true;
 
     for (size_t i = 0; ok && i < targets->topic_count; i++) {
@@ -370,6 +423,8 @@ bool stored_mapping_check_moves(const struct targets *targets, const char *store
     }
     strlist_deinit(&moves.statements);
     targets_free(old_targets);
+    free(table);
+    free(old.table.match);
     free(old.table.rename);
     free(old.table.deleted_column);
     return ok;

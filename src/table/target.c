@@ -45,7 +45,7 @@ char *target_name_in_database(const char *schema, const char *table)
 /* A dot in the setting separates schema and table. A dot in a topic's name doesn't. */
 static void target_name(struct target *target, const struct targets *targets, const char *topic)
 {
-    const char *pattern = targets->config->output_table;
+    char *pattern = mapping_pattern(targets->config, topic);
     bool is_ledger = targets->dialect->is_ledger;
     const char *dot = strchr(pattern, '.');
     char *before = mem_print("%.*s", dot == NULL ? 0 : (int)(dot - pattern), pattern);
@@ -67,6 +67,7 @@ static void target_name(struct target *target, const struct targets *targets, co
     target->sql_name =
         target->schema != NULL ? mem_print("%s.%s", target->schema, quoted) : mem_text(quoted);
     free(quoted);
+    free(pattern);
     free(before);
     free(schema);
     free(table);
@@ -119,7 +120,7 @@ struct targets *targets_new(const struct config *config)
     targets->mapping_id = stored_mapping_id(config);
     targets->dialect = config->database != NULL ? &DIALECT_POSTGRES : &DIALECT_SQLITE;
     /* A table with a fixed name is a target even if input.topics' pattern matches nothing yet. */
-    if (strchr(config->output_table, '{') == NULL) {
+    if (mapping_has_one_table(config)) {
         (void)targets_add(targets, "");
     }
     for (size_t i = 0; i < config->input_topics.count; i++) {
@@ -301,6 +302,13 @@ static bool target_check_sharing(const struct targets *targets, struct target *t
 
     if (target->topics.count < 2 || strchr(targets->config->output_table, '{') == NULL ||
         target->is_sharing_told) {
+        return true;
+    }
+    if (targets->config->table.match != NULL) { /* a router often joins shards */
+        log_warning("output.table.match gives the topics '%s' and '%s' the same table, %s. If it "
+                    "has a key, their records with equal keys replace each other",
+                    target->topics.items[0], target->topics.items[1], target->name);
+        target->is_sharing_told = true;
         return true;
     }
     err_set(&why, ERR_SETTINGS, 0,

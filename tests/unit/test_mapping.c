@@ -37,6 +37,24 @@ static void only_the_placeholders_of_a_table_change(void **state)
     assert_name(mapping_table(TABLE_NAMES_SNAKE, "{schema}.{table}", TOPIC), "sales.order_lines");
 }
 
+#define ROUTED(spelling, regex, pattern)                                                           \
+    mapping_topic_table(                                                                           \
+        &(struct config){.output_table = (char[]){pattern},                                        \
+                         .table = {.names = TABLE_NAMES_##spelling, .match = (char[]){regex}}},    \
+        TOPIC)
+
+static void groups_name_the_table_of_a_topic_that_matches_as_a_whole(void **state)
+{
+    (void)state;
+    assert_name(ROUTED(EXACT, "(\\w+)\\.(.*)", "{1}.{2}"), "Shop.sales_OrderLines");
+    assert_name(ROUTED(SNAKE, "Shop.*\\.(.*)", "My_{1}_{schema}"), "My_order_lines_sales");
+    assert_name(ROUTED(EXACT, "Shop|(x)?Shop.*(Lines)", "{1}.{2}"), "Lines");
+    assert_name(ROUTED(EXACT, "(Shop)", "a_{1}"), TOPIC);
+    assert_name(ROUTED(EXACT, "(Lines)", "{1}.a"), TOPIC);
+    assert_name(ROUTED(LOWER, "other", "copy.all"), "copy.shop_sales_orderlines");
+    assert_name(ROUTED(EXACT, "(x*).*", "copy.{1}"), "copy." TOPIC);
+}
+
 static void an_entry_may_name_the_topic_its_end_or_the_table(void **state)
 {
     (void)state;
@@ -101,6 +119,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(names_change_only_ascii_letters),
         cmocka_unit_test(only_the_placeholders_of_a_table_change),
+        cmocka_unit_test(groups_name_the_table_of_a_topic_that_matches_as_a_whole),
         cmocka_unit_test(an_entry_may_name_the_topic_its_end_or_the_table),
         cmocka_unit_test(an_entry_with_other_capitals_or_the_columns_spelling_is_misspelt),
         cmocka_unit_test(a_map_stays_right_and_bounded_if_names_are_data),

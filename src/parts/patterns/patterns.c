@@ -173,7 +173,7 @@ static bool search_judge_name(struct pattern_search *search, const char *topic, 
 static char *patterns_destination(const struct config *config, const char *input)
 {
     if (config->output_table != NULL) {
-        return mapping_table(config->table.names, config->output_table, input);
+        return mapping_topic_table(config, input);
     }
     return config_kind(config)->pairs_topics ? config_topic_name(config->output_topic, input)
                                              : mem_text("batch");
@@ -190,13 +190,15 @@ static bool patterns_would_mix(const struct config *config, const struct strlist
     for (size_t i = 0; !would && i < inputs->count; i++) {
         char *output = config_topic_name(config->output_topic, inputs->items[i]);
         char *errors = config_topic_name(config->error_topic, inputs->items[i]);
-        char *other = patterns_destination(config, inputs->items[i]);
 
-        would = (strcmp(topic, output) == 0 || strcmp(topic, errors) == 0) &&
-                strcmp(topic, inputs->items[i]) != 0 && strcmp(destination, other) == 0;
+        if (strcmp(topic, output) == 0 || strcmp(topic, errors) == 0) {
+            char *other = patterns_destination(config, inputs->items[i]);
+
+            would = strcmp(topic, inputs->items[i]) != 0 && strcmp(destination, other) == 0;
+            free(other);
+        }
         free(output);
         free(errors);
-        free(other);
     }
     free(destination);
     return would;

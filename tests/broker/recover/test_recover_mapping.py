@@ -74,3 +74,13 @@ def test_compare_names_what_the_mapping_leaves_out(drift):
     lines = drift.recover("compare").text.splitlines()
     assert "public.users: output.table.include leaves out pin" in lines
     assert "public.orders: output.table.include leaves out cents, so only the key is compared" in lines
+
+
+def test_repair_finds_the_table_of_a_router(drift):
+    drift.source.run("CREATE TABLE old_t (id int PRIMARY KEY); INSERT INTO old_t VALUES (1), (2)")
+    drift.copy.run("CREATE TABLE t (id int PRIMARY KEY)")
+    drift.send("old_t", key=["id"])
+    drift.set(output__table="{1}", output__table__match=r".*\.old_(.*)")
+    drift.run_job()
+    drift.copy.run("DELETE FROM t WHERE id = 2")
+    assert counts(drift.ask("repair", "--yes", "--strict", code=0)["old_t"]) == (1, 0, 0)

@@ -239,3 +239,29 @@ def test_the_advice_for_a_long_number_keeps_the_stored_doubles(new_case, databas
     copy.case.feed(({"id": 1}, {"n": 0.1 + 0.2}), ({"id": 2}, '{"n":0.1234567890123456789012}'), topic="in")
     copy.sql(re.findall("such values from now on: (.*)", copy.run())[0])
     assert float(copy.rows("SELECT n FROM t WHERE id = 1")[0][0]) == 0.1 + 0.2
+
+
+@EVERYWHERE
+def test_a_router_names_the_tables_and_belongs_to_the_mapping(new_case, database, where):
+    topic, match = "x.Shop.OrderLines", "output.table.match"
+    copy = Copy(new_case, database, where, **{"output.table": "{1}", match: r".*(Order|in$).*", EXCLUDE: "Order.zip, Lines.zip"})
+    copy.feed(1, "Ada", topic)
+    copy.run()
+    assert copy.rows('SELECT * FROM "Order"') == [(1, "Ada")]
+    copy.settings[match] = r".*(Lines|in$)"
+    copy.feed(2, "Bea", topic)
+    copy.follow_advice()
+    assert copy.rows('SELECT * FROM "Lines" ORDER BY id') == [(1, "Ada"), (2, "Bea")]
+
+
+def test_a_table_that_a_router_has_joined_is_not_renamed_for_one_topic(new_case, database):
+    copy = Copy(new_case, database, "ledger", **{"output.table": "t_{1}", "output.table.match": ".*(in)(es)?"})
+    copy.feed(1, "Ada")
+    copy.feed(2, "Bea", "x.Shop.OrderLines")
+    assert "the same table" in copy.run()
+    copy.settings["output.table"] = "t_{1}{2}"
+    copy.feed(3, "Cy", "x.Shop.OrderLines")
+    assert "earlier rows stay in t_in" in copy.run()
+    assert copy.rows("SELECT (SELECT count(*) FROM t_in), id FROM t_ines") == [(2, 3)]
+    copy.settings.update({"output.table": "t_in{1}es", "output.table.match": ".*in(es)?"})
+    assert "two starts" in copy.run(78)
