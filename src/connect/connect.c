@@ -149,7 +149,6 @@ static void translate_topics(struct sink *sink, struct strlist *topics)
         sink_refuse(sink, "topics.regex", "it isn't a pattern of POSIX; set input.topics");
     } else {
         sink_set(sink, "topics.regex", "input.topics", posix);
-        connect_table_samples(&sink->table, regex, topics);
     }
 }
 
@@ -157,29 +156,26 @@ static void translate_table(struct sink *sink)
 {
     const char *newer = sink_either(sink, "table.name.format", "collection.name.format");
     const char *from = *sink_take(sink, newer) != '\0' ? newer : "table.name.format";
-    const bool are_samples = *sink_take(sink, "topics.regex") != '\0';
     struct connect_table *table = &sink->table;
     struct strlist topics = {0};
 
     table->format = *sink_take(sink, from) != '\0' ? sink_take(sink, from) : "${topic}";
     translate_topics(sink, &topics);
 
-    char *pattern = sink_keep(sink, connect_table_pattern(table, &topics, are_samples));
+    const struct connect_route route =
+        connect_table_route(table, &topics, sink_take(sink, "topics.regex"));
 
-    if (pattern == NULL) {
+    if (route.is_refused) {
         sink_refuse(sink, table->routers.count > 0 ? "transforms" : from,
-                    "no placeholder is known to give each topic its table; set output.table");
-    } else {
-        const bool fits_all =
-            table->routers.count == 0 &&
-            (strchr(pattern, '{') == NULL || (table->replaces_dots && table->is_lower));
-
-        sink_set(sink, from, "output.table", sink_fold(sink, pattern));
-        if (are_samples && topics.count > 0 && !fits_all) {
-            sink_note(sink, sink_keep(sink, mem_print("Check output.table: it is right for topics "
-                                                      "such as %s, with no further dot",
-                                                      topics.items[0])));
-        }
+                    sink_keep(sink, route.remark));
+    } else if (route.remark != NULL) {
+        sink_note(sink, sink_keep(sink, route.remark));
+    }
+    if (route.match != NULL) {
+        sink_set(sink, "transforms", "output.table.match", sink_keep(sink, route.match));
+    }
+    if (route.pattern != NULL) {
+        sink_set(sink, from, "output.table", sink_fold(sink, sink_keep(sink, route.pattern)));
         if (strstr(table->format, "${source.") != NULL) {
             sink_note(
                 sink,

@@ -16,17 +16,20 @@ struct connect_table {
  * read it otherwise, or not at all. */
 char *connect_table_regex(const char *java);
 
-/* Adds two made-up topics that stand for those of topics.regex. The first one is for people. */
-void connect_table_samples(const struct connect_table *table, const char *regex,
-                           struct strlist *topics);
-
 /* The sink's TABLE or SCHEMA.TABLE for a topic that the routers have renamed to `routed`. It isn't
  * lowered yet. The caller frees it. */
 char *connect_table_name(const struct connect_table *table, const char *topic, const char *routed);
 
-/* The value of output.table that is right for all these topics; the caller frees it. NULL = none
- * was found. */
-char *connect_table_pattern(const struct connect_table *table, const struct strlist *topics,
-                            bool are_samples);
+/* The caller frees the three texts. Each may be NULL. */
+struct connect_route {
+    char *pattern;   /* output.table, not lowered yet */
+    char *match;     /* output.table.match */
+    char *remark;    /* what may differ from the sink; NULL = nothing */
+    bool is_refused; /* the remark is a TODO, and the settings are only a proposal */
+};
+
+/* The settings for the sink's `topics`, or for its topics.regex if that isn't "". */
+struct connect_route connect_table_route(const struct connect_table *table,
+                                         const struct strlist *topics, const char *regex);
 
 #endif

@@ -305,9 +305,10 @@ static bool target_check_sharing(const struct targets *targets, struct target *t
         return true;
     }
     if (targets->config->table.match != NULL) { /* a router often joins shards */
-        log_warning("output.table.match gives the topics '%s' and '%s' the same table, %s. If it "
-                    "has a key, their records with equal keys replace each other",
-                    target->topics.items[0], target->topics.items[1], target->name);
+        log_warning(
+            "output.table.match joins the topics '%s' and '%s' in the same table, %s. If it "
+            "has a key, their records with equal keys replace each other",
+            target->topics.items[0], target->topics.items[1], target->name);
         target->is_sharing_told = true;
         return true;
     }

@@ -51,7 +51,8 @@ input.start = group:connect-shop
 input.start.takeover = true
 output.database = postgresql://loader@localhost:5432/copy
 input.topics = ^(shop\.public\..*)$
-output.table = {table}
+output.table.match = ([^.]+)\.([^.]+)\.([^.]+)
+output.table = {3}
 output.table.names = lower
 output.table.key = key
 output.table.upsert = merge
@@ -61,7 +62,7 @@ output.table.exclude = größe, users.pin
 output.create.tables = true
 output.create.columns = true
 END
-    [[ $output == *bootstrap.servers*shop.public.TABLE*truncates*database.password*converter* ]]
+    [[ $output == *bootstrap.servers*truncates*database.password*converter* ]]
 }
 
 @test "Confluent's sink is translated" {
@@ -118,13 +119,51 @@ END
     routed 0 '(?:\w+)\.(?:\w+)\.(\w+)' 'a_$1' topics=s.p.a,s.p.b
     has 'output.table = a_{table}'
     routed 0 's.p.(.*)' '$1' "$confluent" topics= 'topics.regex=s.p.*'
-    has 'output.table = {table}'
+    has 'output.table = {1}'
+    [[ $output == *'matches each topic'*'no dot'* ]]
     routed 0 'old-(.*)' '$1' topics=old-a
     has 'output.table = a'
-    routed 78 'old-(.*)' '$1' topics=old-a,old-b
-    routed 78 '(.*?)\.(.*)' '$2' topics=s.p.a
-    routed 78 's\.p\.(.*)' '$1' topics= 'topics.regex=s\.p\..*|other'
-    sink 78 topics= 'topics.regex=.*' quote.identifiers=true
+}
+
+@test "a router becomes output.table.match" {
+    local all=(topics= 'topics.regex=.*')
+    routed 0 'old-(.*)' '$1' topics=old-a,old-b,c
+    has 'output.table.match = old-(.*)' 'output.table = {1}'
+    routed 0 '(?:eu|us)\.(?<t>[\w-\.]+)_\d+' 'T.${t}_$10' "${all[@]}"
+    has 'output.table.match = (eu|us)\.([\w.-]+)_\d+' 'output.table = t_{2}_{2}0'
+    [[ $output != *'Check output.table'* ]]
+    routed 0 'a(.*)' '$0_$1' "${all[@]}"
+    has 'output.table.match = (a(.*))' 'output.table = {1}_{2}'
+    routed 0 '.*\.(.*)' '$1' topics=eu.a,us.a,us.b
+    has 'output.table = {1}'
+    sink 0 "${all[@]}" quote.identifiers=true
+    has 'output.table.match = (.*)' 'output.table = {1}'
+    routed 0 's\.(.*)' '$1' "$confluent" topics= 'topics.regex=s\..*'
+    has 'output.table = {schema}.{table}'
+}
+
+@test "a router that would give other tables says why" {
+    while read -r regex why; do
+        routed 78 "$regex" 'x$1' topics=ab-c,ab-d 'table.name.format=k_${topic}'
+        grep "^TODO: .*$why" job.conf
+    done <<'END'
+(.*?)-(.*) lazy
+(?:a|ab)(.*) first alternative
+(?:ab)?(.*) optional
+(?i)AB(.*) POSIX
+[[a]b]+(.*) POSIX
+ab-(c) misses
+END
+}
+
+@test "output.table.match is checked with the settings" {
+    sink 0
+    for match in '' a '(a' '(.*?)' '(?:a)' '(\p{L})' '([a\-z])'; do
+        run oncesinkd --check -X bootstrap.servers=localhost:9092 -X 'output.table={1}' \
+            ${match:+-X "output.table.match=$match"} job.conf
+        [ "$status" -eq 78 ]
+        [[ $output == *@(needs a group|output.table.match: )* ]]
+    done
 }
 
 @test "a delete must pass both the transform and the sink" {
