@@ -97,6 +97,7 @@ static void avro_describe(struct field_build *build, struct field_type *type,
         }
     }
     type->is_required = !has_null;
+    type->was_number = KINDS[from->kind] >= FIELD_DATE && KINDS[from->kind] <= FIELD_INSTANT;
     type->is_masked = from->logical_type.is_masked;
     type->shows_masks = from->logical_type.shows_masks;
     type->has_unusable_scale = from->logical_type.has_unusable_scale;

@@ -14,6 +14,7 @@
 #include "config/config_list.h"
 #include "table/append.h"
 #include "table/compat.h"
+#include "table/jdbc.h"
 #include "table/later_events.h"
 #include "table/near_miss.h"
 
@@ -84,6 +85,9 @@ void table_run_read(const struct table_run *table_run, struct change *change, si
     }
     change_read(change, target_schemas(topic->target), table_run->run->batch,
                 table_run->run->records, record);
+    if (table_run->targets->config->table.rules == TABLE_RULES_JDBC) {
+        jdbc_rewrite_delete(change, topic->target->def, &table_run->targets->config->table);
+    }
 }
 
 static bool table_run_set_aside(struct table_run *table_run, size_t record, const char *reason,

@@ -160,8 +160,7 @@ static OUT_OF_LINE const char *cell_check_strictly(struct cell *cell, const stru
         cell_read_digits(cell->text, &integer)) {
         return NULL;
     }
-    if (column->kind == COLUMN_INTEGER &&
-        (strcasecmp(column->type, "INTEGER") == 0 || strcasecmp(column->type, "INT") == 0)) {
+    if (column_is_named_integer(column)) {
         if (!cell_read_integer(cell->text, &integer)) {
             return "no integer";
         }
@@ -182,14 +181,6 @@ static const char *cell_check(struct cell *cell, const struct table_def *def,
     bool is_strict = !def->dialect->checks_values && (column->is_strict || in_key);
 
     return is_strict && cell->kind != CELL_BOOLEAN ? cell_check_strictly(cell, column) : NULL;
-}
-
-/* In a table that isn't STRICT, a type that SQLite doesn't know has NUMERIC affinity. Keys aren't
- * asked: they keep the form that the table's rows have. */
-static bool column_makes_numbers(const struct column *column)
-{
-    return column->kind == COLUMN_REAL ||
-           (column->kind == COLUMN_ANY && !column->is_strict && column->type[0] != '\0');
 }
 
 /* ---- warnings about values that may be stored wrongly ---- */
@@ -477,9 +468,11 @@ static const struct field_type *type_for(const struct cell_rules *rules,
     const struct field_type *item = column->is_list ? field_type_item(type) : type;
     bool is_from_mysql;
 
-    /* MariaDB's JSON is a text column with a CHECK, so Debezium sends it as a plain string. */
-    if (column->kind == COLUMN_JSON && type != NULL && type->kind == FIELD_TEXT &&
-        change_connector(rules->change) == CONNECTOR_MARIADB) {
+    /* MariaDB's JSON is a text column with a CHECK, so Debezium sends it as a plain string. And the JDBC sinks take any string for a document. */
+    if (column->kind == COLUMN_JSON && yyjson_is_str(field.json) &&
+        (type == NULL || type->kind == FIELD_TEXT) &&
+        (rules->def->is_jdbc ||
+         (type != NULL && change_connector(rules->change) == CONNECTOR_MARIADB))) {
         *room = (struct field_type){.kind = FIELD_JSON};
         return room;
     }
@@ -506,6 +499,7 @@ static OUT_OF_LINE const char *cell_convert(struct cell *cell, const struct cell
                                     .keeps_times = compat_keeps_times(rules->def),
                                     .shape = column->shape,
                                     .makes_numbers = !in_key && column_makes_numbers(column),
+                                    .refuses_text = column_refuses_text(rules->def, column, in_key),
                                     .is_debezium = rules->change->is_debezium};
     struct field_type by_column;
     const struct field_type *type = type_for(rules, column, field, &by_column);

@@ -4,6 +4,7 @@
 #include "base/strbuf.h"
 #include "base/text.h"
 #include "table/cell.h"
+#include "table/jdbc.h"
 #include "table/soft_delete.h"
 
 #include <yyjson.h>
@@ -209,7 +210,8 @@ static struct ddl_column *ddl_add(struct ddl *ddl, const struct dialect *dialect
 bool ddl_add_field(struct ddl *ddl, const struct table_def *def, const struct change *change,
                    yyjson_val *name)
 {
-    const struct ddl_column *column;
+    const struct field_type *type = field_type_member(change->row.type, change_json_name(name));
+    struct ddl_column *column;
 
     if (change->row.type == NULL && yyjson_is_null(yyjson_obj_iter_get_val(name))) {
         return false;
@@ -221,7 +223,13 @@ bool ddl_add_field(struct ddl *ddl, const struct table_def *def, const struct ch
     ddl->is_for_columns = true;
     ddl->is_appended = def->is_appended;
     column = ddl_add(ddl, def->dialect, def->map, change, &change->row, name);
-    return column != NULL && column->kind != FIELD_ANY;
+    if (column == NULL || column->kind == FIELD_ANY) {
+        return false;
+    }
+    /* drift.c warns of Debezium's fields. */
+    column->misses_default |=
+        def->is_jdbc && type != NULL && type->has_default && !change->is_debezium;
+    return true;
 }
 
 /* The default is for the rows that are there. A JDBC sink writes texts to __deleted. */
@@ -350,7 +358,9 @@ const char *ddl_add_change(struct ddl *ddl, const struct dialect *dialect, struc
     }
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
         if (!yyjson_equals_str(name, CHANGE_DELETED_FIELD) &&
-            !field_map_excludes(map, change_json_name(name))) {
+            !field_map_excludes(map, change_json_name(name)) &&
+            !(settings->rules == TABLE_RULES_JDBC &&
+              jdbc_drops_field(change, &change->row, change_json_name(name)))) {
             (void)ddl_add(ddl, dialect, map, change, &change->row, name);
         }
     }

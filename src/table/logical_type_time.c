@@ -140,6 +140,26 @@ static enum logical_form put_time_text(const struct conversion *conversion,
     return LOGICAL_SAME;
 }
 
+/* Gives back the number of which Avro's decoder has made the text. */
+static enum logical_form put_time_number(const struct field_type *type, const char *text,
+                                         struct buffer *out)
+{
+    const int64_t second = ticks_of_a_second(type->digits);
+    char whole[CLOCK_SIZE];
+    int64_t seconds;
+    uint32_t nanos;
+    int64_t ticks;
+
+    snprintf(whole, sizeof(whole), "%s%s", type->kind == FIELD_TIME ? "1970-01-01T" : "", text);
+    if (!json_read_time(whole, strlen(whole), &seconds, &nanos) ||
+        __builtin_mul_overflow(seconds, second, &ticks) ||
+        __builtin_add_overflow(ticks, nanos / (SECOND_NS / second), &ticks)) {
+        return LOGICAL_SAME;
+    }
+    json_put_int(out, type->kind == FIELD_DATE ? seconds / DAY_S : ticks);
+    return LOGICAL_NUMBER;
+}
+
 static long member_number(yyjson_val *object, const char *name)
 {
     const char *digits = yyjson_get_raw(yyjson_obj_get(object, name));
@@ -183,6 +203,9 @@ enum logical_form logical_type_put_time(struct conversion *conversion,
     char *end = NULL;
     int64_t number;
 
+    if (yyjson_is_str(json) && type->was_number && conversion->refuses_text) {
+        return put_time_number(type, yyjson_get_str(json), out);
+    }
     if (yyjson_is_str(json)) {
         return put_time_text(conversion, type, yyjson_get_str(json), yyjson_get_len(json), out);
     }

@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "table/compat.h"
+#include "table/jdbc.h"
 #include "table/version_guard.h"
 
 #include <stdio.h>
@@ -153,9 +154,24 @@ static bool table_is_log(const struct table_def *def)
 static bool make_new_row(struct row_builder *builder)
 {
     const struct table_def *def = builder->def;
+    const struct table_settings *settings = builder->source->settings;
+    const enum change_op op = builder->change->op;
 
-    if (builder->change->op != CHANGE_WRITE && builder->source->settings->key == TABLE_KEY_AUTO &&
-        !table_is_log(def) && warn_once(&builder->def->warned, WARN_OF_NEW_ROWS)) {
+    if (def->is_jdbc && (op == CHANGE_TOMBSTONE || op == CHANGE_TRUNCATE)) {
+        builder->row->op = ROW_SKIP;
+        builder->row->key = NULL;
+        builder->row->is_ignored = true;
+        return true;
+    }
+    if (settings->deletes == TABLE_DELETES_MARK && change_part_is_null(&builder->change->row) &&
+        jdbc_is_missed(settings) && warn_once(&builder->def->warned, WARN_OF_JDBC)) {
+        log_warning(
+            "%s: a delete or its tombstone became a row of NULLs. A JDBC sink writes one marked "
+            "row with the old values. For such rows from now on, set output.table.rules = jdbc",
+            def->name);
+    }
+    if (op != CHANGE_WRITE && settings->key == TABLE_KEY_AUTO && !table_is_log(def) &&
+        warn_once(&builder->def->warned, WARN_OF_NEW_ROWS)) {
         copy_warning_add(
             def->warnings, COPY_WRONG_KEY,
             "%s: an update or a delete became a new row, as the table has no primary key "

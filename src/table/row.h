@@ -62,7 +62,7 @@ struct row {
     bool has_usual_fields;       /* as source->is_matched */
     bool is_insert;              /* the source had no row with its key before */
     bool may_have_new_key;       /* an update may hide a change of key: warn if it finds no row */
-    bool is_ignored;             /* a ROW_SKIP for output.table.deletes = ignore */
+    bool is_ignored;             /* a ROW_SKIP that the settings ask for */
     bool lacks_values;           /* a cell is CELL_UNAVAILABLE */
     bool spares_marked;          /* as in struct version_guard; later_events.h sets this */
     bool delete_follows;         /* so without an old row it is left out; the caller sets this */

@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "table/compat.h"
+#include "table/jdbc.h"
 #include "table/soft_delete.h"
 
 #include <yyjson.h>
@@ -65,6 +66,9 @@ void row_builder_match(struct row_builder *builder, const struct change_part *pa
                              (struct bytes){.at = text, .size = (int64_t)yyjson_get_len(name)});
         column->has_field = true;
         near++;
+    }
+    if (builder->def->is_jdbc) {
+        jdbc_follow_schema(row, builder->def, builder->change, part);
     }
 }
 
@@ -164,7 +168,7 @@ bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
     case COLUMN_SOURCES:
         break;
     }
-    name = column->name + strlen("kafka_");
+    name = column->source == FROM_TOPIC ? "topic" : column->name + strlen("kafka_");
     if (text.size < 0) {
         bool is_needed = in_key || (!builder->def->dialect->checks_values && column->is_required &&
                                     column->default_expr == NULL && builder->row->op == ROW_WRITE);
@@ -206,6 +210,9 @@ bool row_builder_leaves_out(const struct row_builder *builder, size_t index)
     if (column->source != FROM_FIELD) {
         return false; /* kafka_offset and the like always come from the record */
     }
+    if (builder->def->is_jdbc && json != NULL && !yyjson_is_null(json)) {
+        return false;
+    }
     /* Unless the table is a copy, the database fills a primary key that it can generate. */
     if (!is_copy && table_key_has(table_def_primary(builder->def), index)) {
         return column->generation != GENERATED_NEVER ||
@@ -219,6 +226,18 @@ bool row_builder_leaves_out(const struct row_builder *builder, size_t index)
         return true;
     }
     return !is_copy && !(builder->change->is_debezium && compat_fills_identity(builder->def));
+}
+
+static void row_builder_warn_of_left_out(const struct row_builder *builder, struct column *column,
+                                         yyjson_val *json)
+{
+    if (json != NULL && !yyjson_is_null(json) && column->generation != GENERATED_STORED &&
+        jdbc_is_missed(builder->source->settings) && warn_once(&column->warned, WARN_OF_JDBC)) {
+        log_warning(
+            "%s: the database fills the column %s, so the records' values for it are lost. A JDBC "
+            "sink writes them. To do that from now on, set output.table.rules = jdbc",
+            builder->def->name, column->name);
+    }
 }
 
 /* The source has dropped the column's NOT NULL, and output.alter.columns follows it at a null. If
@@ -239,8 +258,8 @@ static bool row_builder_drops_not_null(const struct row_builder *builder,
  * explicitly asks for NULL and the column allows it. */
 static enum cell_kind row_builder_null(const struct row_builder *builder, struct column *column)
 {
-    bool is_explicit =
-        builder->change->is_debezium || builder->source->settings->upsert == TABLE_UPSERT_MERGE;
+    bool is_explicit = builder->change->is_debezium || builder->def->is_jdbc ||
+                       builder->source->settings->upsert == TABLE_UPSERT_MERGE;
 
     if (column->default_expr == NULL || (is_explicit && !column->is_required)) {
         return CELL_NULL;
@@ -297,7 +316,8 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
         }
     }
     if (field.json == NULL) {
-        cell->kind = row_builder_missing(builder);
+        /* With a type, the field stands for its default (jdbc_follow_schema). */
+        cell->kind = field.type != NULL ? CELL_DEFAULT : row_builder_missing(builder);
     } else if (yyjson_is_null(field.json)) {
         cell->kind = row_builder_null(builder, column);
         cell->may_be_unchanged_toast = builder->source->settings->upsert != TABLE_UPSERT_IGNORE &&
@@ -343,6 +363,7 @@ bool row_builder_fill_values(struct row_builder *builder)
         }
         if (row_builder_leaves_out(builder, i)) {
             row->cells[i].kind = CELL_ABSENT;
+            row_builder_warn_of_left_out(builder, column, row->fields[i].json);
         } else if (column->source != FROM_FIELD) {
             ok = row_builder_fill_part(builder, &row->cells[i], column, false);
         } else if (!has_fields) {

@@ -285,7 +285,7 @@ static bool moves_check_rules(const struct moves *moves, struct err *err)
     const struct column *raw = table_def_column(def, "kafka_raw", strlen("kafka_raw"), 0);
     bool is_filled = false;
 
-    if (raw == NULL || moves->old->table.rules == moves->now->table.rules) {
+    if (raw == NULL || was_appended == (moves->now->table.rules == TABLE_RULES_APPEND)) {
         return true;
     }
     if (!moves->catalog->has_values(moves->catalog->arg, def, was_appended ? NULL : raw, &is_filled,

@@ -8,6 +8,7 @@
 #include "protocol/rows.h"
 #include "table/append.h"
 #include "table/compat.h"
+#include "table/jdbc.h"
 #include "table/soft_delete.h"
 #include "table/stored_mapping.h"
 
@@ -277,6 +278,7 @@ bool target_define(struct targets *targets, struct target *target, struct table_
         }
     }
     if (def != NULL) {
+        jdbc_define(def, &targets->config->table);
         soft_delete_define(def, &targets->config->table);
         append_define(def, &targets->config->table);
     }
@@ -407,6 +409,14 @@ bool target_check_created(struct target *target, struct err *err)
 
 void target_warn_of_guesses(const struct target *target)
 {
+    for (size_t i = 0; i < target->ddl.count; i++) {
+        if (target->ddl.columns[i].misses_default) {
+            log_warning(
+                "%s: the new column %s is NULL in the older rows, though its field has a default. "
+                "A JDBC sink would give them that value. If they need it, update them yourself",
+                target->name, target->ddl.columns[i].name);
+        }
+    }
     if (target->ddl.has_lost_types) {
         log_warning(
             "%s: Debezium's records have no schema with its types, so those of the new "

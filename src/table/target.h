@@ -120,7 +120,7 @@ void target_begin_run(struct target *target);
 MUST_CHECK bool target_check_created(struct target *target, struct err *err);
 
 /* After the DDL has run: warns if column types were guessed, because Debezium's records had no
- * schema with their logical types. */
+ * schema with their logical types. Also warns of a column that `misses_default`. */
 void target_warn_of_guesses(const struct target *target);
 
 /* The schema cache to pass to change_read; NULL for a table of release 0.2. */
