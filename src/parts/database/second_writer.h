@@ -17,7 +17,7 @@ bool second_writer_is_watched(const struct config *config);
 /* For a job that isn't shared, with any settings. ERR_DECISION: a watched group has members, or is
  * beyond where the job began. Another group that is ahead of the job gets a warning, or
  * ERR_DECISION before the first batch: a new ledger then duplicates nothing. `patience` is for the
- * database, which is asked whether it has a staged batch; NULL = the caller knows that it hasn't. */
+ * database, which is asked whether it has a staged batch; NULL = it is known to lack it. */
 MUST_CHECK bool second_writer_check_ledger(rd_kafka_t *admin, const struct config *config,
                                            struct ledger *ledger, const struct patience *patience,
                                            struct err *err);
