@@ -201,12 +201,12 @@ static void translate_record_key(struct sink *sink, const char *from)
     }
     for (const char *field; (field = sink_item(sink, &rest, ",")) != NULL;) {
         for (size_t i = sink->key_renames_count; i < sink->renames.count; i += 2) {
-            char *const *rename = &sink->renames.items[i];
-            const bool stays =
-                (sink->table.is_lower ? strcasecmp : strcmp)(rename[0], rename[1]) == 0;
+            const char *old = sink->renames.items[i];
+            const char *new = sink->renames.items[i + 1];
+            const bool stays = (sink->table.is_lower ? strcasecmp : strcmp)(old, new) == 0;
 
-            if (!stays && (strcmp(rename[0], field) == 0 ||
-                           (sink->value_to_key != NULL && strcmp(rename[1], field) == 0))) {
+            if (!stays && (strcmp(old, field) == 0 ||
+                           (sink->value_to_key != NULL && strcmp(new, field) == 0))) {
                 sink_refuse(sink, from,
                             "ReplaceField$Value renames one of these fields only in the value, but "
                             "the job would rename it in the key, too");
