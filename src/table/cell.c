@@ -468,7 +468,8 @@ static const struct field_type *type_for(const struct cell_rules *rules,
     const struct field_type *item = column->is_list ? field_type_item(type) : type;
     bool is_from_mysql;
 
-    /* MariaDB's JSON is a text column with a CHECK, so Debezium sends it as a plain string. And the JDBC sinks take any string for a document. */
+    /* MariaDB's JSON is a text column with a CHECK, so Debezium sends it as a plain string.
+     * And the JDBC sinks take any string for a document. */
     if (column->kind == COLUMN_JSON && yyjson_is_str(field.json) &&
         (type == NULL || type->kind == FIELD_TEXT) &&
         (rules->def->is_jdbc ||

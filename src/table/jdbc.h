@@ -24,7 +24,7 @@ bool jdbc_drops_field(const struct change *change, const struct change_part *par
                       const char *name);
 
 /* After the part's fields have found their columns: removes the dropped ones from `row`, and adds a
- * null for each one that only the schema has. If that field has a default, it gets only its type. */
+ * null for each one that only the schema has. A field with a default gets only its type. */
 void jdbc_follow_schema(struct row *row, const struct table_def *def, const struct change *change,
                         const struct change_part *part);
 
