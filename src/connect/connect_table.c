@@ -5,7 +5,8 @@
  * result is right for all of them. That is exact for a list of topics, and simpler to read.
  *
  * No setting is exact for topics.regex with several routers, or if Confluent's sink takes a schema
- * from a group. The second way then uses made-up topics, and a remark shows one. */
+ * from a group or from a topic that the router misses. The second way then uses made-up topics, and
+ * a remark shows one. */
 #include "connect/connect_table.h"
 
 #include "base/mem.h"
@@ -399,10 +400,48 @@ static const char *routers_fault(const struct connect_table *table, const char *
     return fault;
 }
 
+static bool regex_takes_topic(const char *java, const char *topic)
+{
+    char *routed = mem_text(topic);
+    const bool matches = router_apply(java, "$0", true, &routed);
+
+    free(routed);
+    return matches;
+}
+
+/* True: for some topic of topics.regex, the pattern is right and the route is wrong. It tries the
+ * sample with a hyphen, and with more and fewer parts, since the router may miss such topics. */
+static bool pattern_beats_route(const struct connect_table *table, const char *pattern,
+                                const struct connect_route *route, const char *regex,
+                                const char *sample)
+{
+    const bool is_sample_taken = regex_takes_topic(regex, sample);
+    char *topic = mem_print("%s-x.y.", sample);
+    bool beats = false;
+
+    for (size_t size = strlen(topic) - 1; !beats && size > 0; size--) {
+        if (topic[size] != '.' && topic[size] != '-') {
+            continue;
+        }
+        topic[size] = '\0';
+
+        char *ours = pattern_fill(table, pattern, topic);
+        char *theirs = topic_table(table, topic, false);
+
+        beats = theirs != NULL && strcmp(ours, theirs) == 0 && !route_fits(table, route, topic) &&
+                (!is_sample_taken || regex_takes_topic(regex, topic));
+        free(theirs);
+        free(ours);
+    }
+    free(topic);
+    return beats;
+}
+
 static struct connect_route route_choose(const struct connect_table *table,
-                                         const struct strlist *topics, bool are_samples,
+                                         const struct strlist *topics, const char *regex,
                                          const char *doubt)
 {
+    const bool are_samples = *regex != '\0';
     char *pattern = pattern_of_topics(table, topics, are_samples);
     struct connect_route route = route_of_router(table);
 
@@ -417,7 +456,9 @@ static struct connect_route route_choose(const struct connect_table *table,
     } else {
         route_judge(table, topics, are_samples, &route);
     }
-    if (pattern == NULL || (are_samples && !route.is_refused)) {
+    if (pattern == NULL ||
+        (are_samples && !route.is_refused &&
+         !pattern_beats_route(table, pattern, &route, regex, topics->items[1]))) {
         free(pattern);
         return route;
     }
@@ -453,10 +494,10 @@ struct connect_route connect_table_route(const struct connect_table *table,
         return route;
     }
     if (*regex == '\0') {
-        return route_choose(table, topics, false, doubt);
+        return route_choose(table, topics, regex, doubt);
     }
     samples_add(table, regex, &samples);
-    route = route_choose(table, &samples, true, doubt);
+    route = route_choose(table, &samples, regex, doubt);
     strlist_deinit(&samples);
     return route;
 }

@@ -142,6 +142,15 @@ END
     has 'output.table = {schema}.{table}'
 }
 
+@test "placeholders stay where only they are right for a topic that the router misses" {
+    routed 0 '[^.]*[.]([^.]*)[.](.*)' '$1.$2' "$confluent" topics= 'topics.regex=shop[.].*'
+    has 'output.table = {schema}.{table}'
+    routed 0 '.*[.](.*)' '$1' topics= 'topics.regex=.*' 'table.name.format=x_${topic}'
+    has 'output.table = x_{table}'
+    routed 0 '.*[.](.*)' '$1' topics= 'topics.regex=shop[.].*' 'table.name.format=x_${topic}'
+    has 'output.table = x_{1}'
+}
+
 @test "a router that would give other tables says why" {
     while read -r regex why; do
         routed 78 "$regex" 'x$1' topics=ab-c,ab-d 'table.name.format=k_${topic}'
