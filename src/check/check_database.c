@@ -6,6 +6,7 @@
 #include "ledger/ledger_scratch.h"
 #include "parts/database/database_admin.h"
 #include "parts/database/database_columns.h"
+#include "parts/database/second_writer.h"
 #include "parts/stage/pipeline.h"
 #include "table/row_line.h"
 
@@ -101,6 +102,27 @@ static bool checking_try_rows(struct checking *it, const struct rows_table *rows
            database_admin_try_rows(it->admin, def, rows, err);
 }
 
+static bool checking_may_create(const struct check *check, const struct target *target,
+                                struct err *err)
+{
+    bool ok = true;
+
+    for (size_t t = 0; ok && t < target->topics.count; t++) {
+        const char *topic = target->topics.items[t];
+        const struct topic_info *info = topic_sides_find(&check->metadata, SIDE_INPUTS, topic);
+        const size_t count = info != NULL ? (size_t)info->partitions : 0;
+        struct group_offset *partitions = mem_array(count, sizeof(*partitions));
+
+        for (size_t i = 0; i < count; i++) {
+            partitions[i] = (struct group_offset){.topic = topic, .partition = (int32_t)i};
+        }
+        ok = second_writer_check_table(check->admin[SIDE_INPUTS], check->config, target->name,
+                                       partitions, count, err);
+        free(partitions);
+    }
+    return ok;
+}
+
 /* It is created as the job would create it. */
 static bool checking_try_missing(struct checking *it, struct target *target, struct err *err)
 {
@@ -115,6 +137,11 @@ static bool checking_try_missing(struct checking *it, struct target *target, str
     if (!targets->config->table.create_tables) {
         check_say(it->check, "table", target->name, "is missing");
         (void)database_columns_refuse(targets, target, err);
+        check_fault(it->check, "%s", err->text);
+        return true;
+    }
+    if (second_writer_is_watched(targets->config) && !checking_may_create(it->check, target, err)) {
+        check_say(it->check, "table", target->name, "is missing");
         check_fault(it->check, "%s", err->text);
         return true;
     }

@@ -211,6 +211,22 @@ bool second_writer_check_shared(rd_kafka_t *admin, const struct config *config,
     return ok;
 }
 
+bool second_writer_check_table(rd_kafka_t *admin, const struct config *config, const char *table,
+                               const struct group_offset *partitions, size_t count, struct err *err)
+{
+    struct err ignored;
+
+    if (start_group_is_ahead(admin, config, partitions, count, &ignored)) {
+        return err_set(err, ERR_DECISION, 0,
+                       "the database has no table %s, though group '%s' has read its topic: the "
+                       "connector's table may have another name. Check output.table and "
+                       "output.database. To begin a new table without the earlier records, "
+                       "create it, or remove input.start.takeover",
+                       table, config->start_group);
+    }
+    return true;
+}
+
 bool second_writer_check_tables(rd_kafka_t *admin, const struct targets *targets,
                                 const struct ledger_inputs *inputs, struct err *err)
 {
@@ -223,7 +239,6 @@ bool second_writer_check_tables(rd_kafka_t *admin, const struct targets *targets
     for (size_t t = 0; ok && t < targets->count; t++) {
         const struct target *target = targets->items[t];
         struct position zero = {0};
-        struct err ignored;
 
         for (size_t i = 0; target->needs_ddl && target->def == NULL && i < inputs->count; i++) {
             const struct group_offset first = {.topic = inputs->items[i].topic,
@@ -233,14 +248,7 @@ bool second_writer_check_tables(rd_kafka_t *admin, const struct targets *targets
                 position_add(&zero, first, 0);
             }
         }
-        if (start_group_is_ahead(admin, config, zero.next, zero.count, &ignored)) {
-            ok = err_set(err, ERR_DECISION, 0,
-                         "the database has no table %s, though group '%s' has read its topic: the "
-                         "connector's table may have another name. Check output.table and "
-                         "output.database. To begin a new table without the earlier records, "
-                         "create it, or remove input.start.takeover",
-                         target->name, config->start_group);
-        }
+        ok = second_writer_check_table(admin, config, target->name, zero.next, zero.count, err);
         position_deinit(&zero);
     }
     return ok;

@@ -30,4 +30,9 @@ MUST_CHECK bool second_writer_check_shared(rd_kafka_t *admin, const struct confi
 MUST_CHECK bool second_writer_check_tables(rd_kafka_t *admin, const struct targets *targets,
                                            const struct ledger_inputs *inputs, struct err *err);
 
+/* The same for one table, if the group is watched. `partitions`: of its topics, with offset 0. */
+MUST_CHECK bool second_writer_check_table(rd_kafka_t *admin, const struct config *config,
+                                          const char *table, const struct group_offset *partitions,
+                                          size_t count, struct err *err);
+
 #endif

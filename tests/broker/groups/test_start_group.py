@@ -476,6 +476,8 @@ def test_no_table_is_created_for_a_topic_that_the_connector_has_read(taker, data
     job = taker(kind)
     job.service.settings.update({**TAKEOVER, "output.table": "other", "output.create.tables": "true"})
     job.until_end(77)
+    checked = check(job)
+    assert checked.returncode == 77 and "has read its topic" in " ".join(checked.stdout.split())
     assert "has read its topic" in job.service.log()
     assert not database.rows("SELECT 1 FROM pg_tables WHERE tablename = 'other'")
     job.service.settings["output.table"] = "t"
