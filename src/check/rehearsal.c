@@ -303,7 +303,8 @@ void rehearsal_add(void *arg, const struct change *change, const struct row *row
     }
     if (row->op == ROW_SKIP || (row->op != ROW_WRITE && row->key == NULL)) {
         rehearsal->unchecked++;
-        rehearsal->ignores_deletes |= row->is_ignored;
+        rehearsal->ignores_deletes |=
+            row->is_ignored && rehearsal->settings->deletes == TABLE_DELETES_IGNORE;
         rehearsal_discard(rehearsal, change, row);
     } else if (row->op != ROW_WRITE) { /* the new key of a move gets a record of its own */
         rehearsal_delete(rehearsal, row->key, row->op == ROW_REPLACE ? row->others : row->cells,

@@ -72,6 +72,7 @@ void field_type_deinit(struct field_type *type)
         field_type_deinit(&type->members[i]);
     }
     free(type->members);
+    yyjson_doc_free(type->default_value);
     free(type->name);
     free(type->labels);
     *type = (struct field_type){0};
@@ -189,6 +190,15 @@ static void field_read_connect(struct field_type *type, yyjson_val *schema, int 
     type->is_required = yyjson_is_false(yyjson_obj_get(schema, "optional"));
     type->shows_masks = true;
     type->has_default = preset != NULL && !yyjson_is_null(preset);
+    if (type->has_default) {
+        yyjson_mut_doc *copy = yyjson_mut_doc_new(NULL);
+
+        type->default_value = yyjson_mut_val_imut_copy(yyjson_val_mut_copy(copy, preset), NULL);
+        if (type->default_value == NULL) {
+            abort(); /* out of memory, as in mem.h */
+        }
+        yyjson_mut_doc_free(copy);
+    }
     if (type->kind == FIELD_MAP && keys != NULL && field_kind_named(keys) != FIELD_TEXT) {
         struct field_type *pair = field_type_add(type, NULL);
 

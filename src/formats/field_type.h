@@ -18,6 +18,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+struct yyjson_doc;
 struct yyjson_val;
 
 enum field_kind {
@@ -75,6 +76,8 @@ struct field_type {
      * integer, and null can be 0 or "". */
     bool has_lost_logical_types;
     char *name; /* of a struct's member; else NULL */
+    /* The default of `has_default`, if the schema is JsonConverter's; else NULL. */
+    struct yyjson_doc *default_value;
     /* A struct's members. A list has one, its items; a map one, its values. */
     struct field_type *members;
     size_t count;

@@ -10,7 +10,10 @@ void jdbc_define(struct table_def *def, const struct table_settings *settings)
     bool is_key = true;
 
     def->is_jdbc = settings->rules == TABLE_RULES_JDBC;
-    for (enum column_source source = FROM_OFFSET; def->is_jdbc && source >= FROM_TOPIC; source--) {
+    if (!def->is_jdbc || settings->key == TABLE_KEY_KEY || settings->key == TABLE_KEY_VALUE) {
+        return;
+    }
+    for (enum column_source source = FROM_OFFSET; source >= FROM_TOPIC; source--) {
         struct column *column = table_def_column(def, NAMES[source], strlen(NAMES[source]), 0);
 
         if (column == NULL || column->generation == GENERATED_STORED) {
@@ -25,6 +28,12 @@ void jdbc_define(struct table_def *def, const struct table_settings *settings)
             def->parts[source] = column;
         }
     }
+}
+
+bool jdbc_prefers_field(const struct table_def *def, const struct column *column)
+{
+    return def->parts[column->source] != column &&
+           strncmp(column->name, "__connect_", strlen("__connect_")) == 0;
 }
 
 /* Hardly anybody else asks for a merge of rows that have no key. */
@@ -97,8 +106,10 @@ void jdbc_follow_schema(struct row *row, const struct table_def *def, const stru
         struct column *column = table_def_field_column(def, member->name, strlen(member->name), i);
 
         if (column != NULL && row->fields[column - def->columns].json == NULL) {
+            yyjson_val *value = yyjson_doc_get_root(member->default_value);
+
             row->fields[column - def->columns] =
-                (struct field){.json = member->has_default ? NULL : &null, .type = member};
+                (struct field){.json = value != NULL ? value : &null, .type = member};
             column->has_field = true;
         }
     }

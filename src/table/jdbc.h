@@ -9,6 +9,9 @@
 /* Sets def->is_jdbc, and gives the columns of the sinks' pk.mode = kafka their sources. */
 void jdbc_define(struct table_def *def, const struct table_settings *settings);
 
+/* True: it is such a column outside the primary key, so a record's own field fills it first. */
+bool jdbc_prefers_field(const struct table_def *def, const struct column *column);
+
 /* True: the settings have the mark of a sink that only inserts, as release 0.6 translated it. */
 bool jdbc_is_missed(const struct table_settings *settings);
 
@@ -23,8 +26,8 @@ void jdbc_rewrite_delete(struct change *change, const struct table_def *def,
 bool jdbc_drops_field(const struct change *change, const struct change_part *part,
                       const char *name);
 
-/* After the part's fields have found their columns: removes the dropped ones from `row`, and adds a
- * null for each one that only the schema has. A field with a default gets only its type. */
+/* After the part's fields have found their columns: removes the dropped ones from `row`, and adds
+ * each one that only the schema has, with its default or a null. */
 void jdbc_follow_schema(struct row *row, const struct table_def *def, const struct change *change,
                         const struct change_part *part);
 

@@ -55,7 +55,7 @@ void row_builder_match(struct row_builder *builder, const struct change_part *pa
                              builder->def->name, column->name);
         }
         if (column->source != FROM_FIELD && strcmp(text, CHANGE_DELETED_FIELD) != 0 &&
-            warn_once(&column->warned, WARN_OF_NAME)) {
+            !jdbc_prefers_field(builder->def, column) && warn_once(&column->warned, WARN_OF_NAME)) {
             copy_warning_add(
                 builder->def->warnings, COPY_NAME_CLASH,
                 "%s: the column %s gets a part of the record itself, and not the field of "
@@ -316,10 +316,16 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
         }
     }
     if (field.json == NULL) {
-        /* With a type, the field stands for its default (jdbc_follow_schema). */
-        cell->kind = field.type != NULL ? CELL_DEFAULT : row_builder_missing(builder);
+        cell->kind = row_builder_missing(builder);
     } else if (yyjson_is_null(field.json)) {
         cell->kind = row_builder_null(builder, column);
+        /* The sinks' result depends on a setting that may be the worker's, so it isn't known. */
+        if (builder->def->is_jdbc && cell->kind == CELL_NULL && field.type != NULL &&
+            field.type->has_default && warn_once(&column->warned, WARN_OF_JDBC)) {
+            log_warning("%s: a null stays NULL in the column %s, though its field has a default. A "
+                        "JDBC sink writes that default, unless replace.null.with.default is false",
+                        builder->def->name, column->name);
+        }
         cell->may_be_unchanged_toast = builder->source->settings->upsert != TABLE_UPSERT_IGNORE &&
                                        row_builder_null_may_be_toast(builder, column, field.type);
     } else {
@@ -364,7 +370,8 @@ bool row_builder_fill_values(struct row_builder *builder)
         if (row_builder_leaves_out(builder, i)) {
             row->cells[i].kind = CELL_ABSENT;
             row_builder_warn_of_left_out(builder, column, row->fields[i].json);
-        } else if (column->source != FROM_FIELD) {
+        } else if (column->source != FROM_FIELD &&
+                   (row->fields[i].json == NULL || !jdbc_prefers_field(builder->def, column))) {
             ok = row_builder_fill_part(builder, &row->cells[i], column, false);
         } else if (!has_fields) {
             ok = row_builder_refuse_part(builder, value, "value");

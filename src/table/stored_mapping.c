@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "base/strbuf.h"
+#include "config/config_format.h"
 #include "config/config_mapping.h"
 #include "config/config_match.h"
 #include "config/config_table.h"
@@ -9,6 +10,7 @@
 #include "table/soft_delete.h"
 
 #define NAMES_CHANGED "# output.table.names was changed\n"
+#define STRING_KEYS   "key.format = " FORMAT_STRING "\n"
 
 /* ---- the text ---- */
 
@@ -80,6 +82,9 @@ char *stored_mapping_write(const struct config *config, const char *stored)
     stored_add_list(&text, "output.table.deleted.column", settings->deleted_column);
     if (settings->upsert == TABLE_UPSERT_IGNORE) { /* earlier releases have stored no `merge` */
         stored_add_word(&text, "output.table.upsert", (int)settings->upsert);
+    }
+    if (config->key_format != NULL && strcmp(config->key_format, FORMAT_STRING) == 0) {
+        strbuf_add(&text, STRING_KEYS); /* earlier releases have stored no other format */
     }
     if (stored_mapping_hides_moves(stored) ||
         (names != TABLE_NAMES_EXACT && names != settings->names)) {
@@ -374,6 +379,21 @@ static void stored_warn_of_exclusions(const struct table_settings *settings, con
     free(exclude);
 }
 
+/* Most keys have one form either way, and the catalog can't tell whether all have. */
+static void stored_warn_of_keys(const struct config *config, const char *stored)
+{
+    char *text = stored_mapping_write(config, stored);
+    const bool was_string = strstr(stored, STRING_KEYS) != NULL;
+
+    if (was_string != (strstr(text, STRING_KEYS) != NULL)) {
+        log_warning("the tables were filled %s key.format = string. A key that is a JSON object or "
+                    "has quotes now gets another form, and misses its old row. If the topics have "
+                    "such keys, take the change back",
+                    was_string ? "with" : "without");
+    }
+    free(text);
+}
+
 bool stored_mapping_check_moves(const struct targets *targets, const char *stored,
                                 const struct table_catalog *catalog, struct err *err)
 {
@@ -420,6 +440,7 @@ bool stored_mapping_check_moves(const struct targets *targets, const char *store
                                     err));
     if (ok) {
         stored_warn_of_exclusions(&targets->config->table, stored);
+        stored_warn_of_keys(targets->config, stored);
     }
     strlist_deinit(&moves.statements);
     targets_free(old_targets);

@@ -11,10 +11,32 @@
 #include "core/resume.h"
 #include "core/topics_outputs.h"
 #include "ledger/ledger_audit.h"
+#include "table/target.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+
+/* True: the job has read a topic that now has another table. `old`: NULL = each topic has. */
+static bool reconfigure_moves_input(const struct ledger_inputs *inputs, const struct config *old,
+                                    const struct config *now)
+{
+    struct targets *old_targets = old != NULL ? targets_new(old) : NULL;
+    struct targets *targets = targets_new(now);
+    bool moves = false;
+
+    for (size_t i = 0; !moves && i < inputs->count; i++) {
+        const struct ledger_input *input = &inputs->items[i];
+
+        moves = input->next_offset != input->began_offset &&
+                (old == NULL || !dialect_is_same_name(targets->dialect,
+                                                      targets_find(old_targets, input->topic)->name,
+                                                      targets_find(targets, input->topic)->name));
+    }
+    targets_free(targets);
+    targets_free(old_targets);
+    return moves;
+}
 
 /* The offsets belong to the job, so another table gets only the records that are still to come.
  * output.database is a secret: the ledger knows only whether it was set. */
@@ -23,16 +45,28 @@ static bool reconfigure_warn_of_tables(struct runtime *runtime, const char *name
     char *now = config_row_shown(runtime->config, config_row(name));
     char *last = NULL;
     struct ledger_inputs inputs = {0};
-    bool has_read = false;
+    char *match = NULL;
+    bool moves = false;
     bool ok = ledger_last_setting(runtime->ledger, name, &last, err);
 
     if (ok && runtime->config->output_table != NULL && last != NULL && strcmp(last, now) != 0) {
-        ok = ledger_inputs_load(runtime->ledger, &inputs, err);
+        ok = ledger_inputs_load(runtime->ledger, &inputs, err) &&
+             ledger_last_setting(runtime->ledger, "output.table.match", &match, err);
+
+        const bool had_match =
+            match != NULL &&
+            strcmp(match, config_row_default(config_row("output.table.match"))) != 0;
+        const struct config old = {
+            .database = runtime->config->database,
+            .output_table = last,
+            .table = {.match = had_match ? match : NULL, .names = runtime->config->table.names},
+        };
+
+        moves =
+            ok && reconfigure_moves_input(&inputs, strcmp(name, "output.table") == 0 ? &old : NULL,
+                                          runtime->config);
     }
-    for (size_t i = 0; ok && i < inputs.count; i++) {
-        has_read |= inputs.items[i].next_offset != inputs.items[i].began_offset;
-    }
-    if (has_read) {
+    if (moves) {
         const struct ledger_setting note = {.name = NOTE_OTHER_TABLES, .value = (char[]){"yes"}};
 
         log_warning("%s differs from the last start's, but the job goes on at its offsets. So each "
@@ -42,6 +76,7 @@ static bool reconfigure_warn_of_tables(struct runtime *runtime, const char *name
         ok = ledger_note_settings(runtime->ledger, &note, 1, clock_wall_ms(&runtime->clock), err);
     }
     ledger_inputs_deinit(&inputs);
+    free(match);
     free(last);
     free(now);
     return ok;

@@ -44,7 +44,7 @@ RULES = {
     "document": Rule("doc jsonb", INSERTS, [(None, {"doc": "[1]"})], "([1])", '("""[1]""")'),
     "history": Rule("id int, city text, __deleted text", MARKS, HISTORY,
                     "(1,Oslo,false) (1,Oslo,true)", "(,,true) (,,true) (1,Oslo,false)", warns=True),
-    "omitted": Rule("id int PRIMARY KEY, n int DEFAULT 9, tier int DEFAULT 3", UPSERTS,
+    "omitted": Rule("id int PRIMARY KEY, n int DEFAULT 9, tier int", UPSERTS,
                     [typed(id=1, n=5, tier=7), typed(id=1)], "(1,,3)", "(1,5,7)"),
     "surplus": Rule("id int PRIMARY KEY, card int", UPSERTS, [typed(id=1, n=5, card=4)], "(1,)", "(1,4)"),
     "coordinates": Rule("__connect_partition int, __connect_offset bigint, n int", INSERTS,
@@ -116,6 +116,52 @@ def test_the_coordinates_are_a_key_under_which_a_record_replaces_only_its_own_ro
     database.run(f"INSERT INTO t VALUES ('{job.name}-in', 0, 0, 5)")
     job.until_end()
     assert rows(database) == f"({job.name}-in,0,0,5) ({job.name}-in,0,1,6)"
+
+
+@pytest.mark.parametrize("settings, wanted", [(UPSERTS, "(1,555) (2,)"), (INSERTS, "(1,555) (2,1)")])
+def test_a_records_own_field_comes_before_its_coordinates(new_job, database, settings, wanted):
+    new_job("id int PRIMARY KEY, __connect_offset bigint", settings | JDBC,
+            [("1", {"id": 1, "__connect_offset": 555}), ("2", {"id": 2})]).until_end()
+    assert rows(database) == wanted
+
+
+def test_an_omitted_field_gets_the_schemas_default_and_a_null_warns(new_job, database):
+    schema = {"type": "struct", "fields": [
+        {"field": "day", "type": "int32", "name": "org.apache.kafka.connect.data.Date", "default": 1},
+        {"field": "list", "type": "array", "items": {"type": "double"}, "default": [1.5]},
+        {"field": "word", "type": "string", "default": "a"}]}
+    job = new_job("day date, list jsonb, word text DEFAULT 'b'", INSERTS | JDBC,
+                  [(None, {"schema": schema, "payload": payload}) for payload in ({}, {"word": None})])
+    job.until_end()
+    assert rows(database) == "(1970-01-02,[1.5],) (1970-01-02,[1.5],a)"
+    assert "a null stays NULL in the column word" in job.service.log()
+
+
+def test_a_history_table_does_not_count_as_ignoring_deletes(new_job, capfd):
+    job = new_job(RULES["history"].columns, MARKS | JDBC, HISTORY)
+    job.until_end()
+    assert rehearse(job) == 0
+    assert "ignores deletes" not in capfd.readouterr().out
+
+
+def test_only_another_table_warns_not_another_way_to_name_it(new_job):
+    job = new_job("", CREATES | {"output.table": "{topic}"}, [(None, {"n": 1})])
+    for change in {}, {"output.table": "{schema}.{table}"}, {"output.table": "{1}", "output.table.match": "(.*)"}:
+        job.service.settings |= change
+        job.until_end()
+        assert "lacks the records" not in job.service.log()
+    job.service.settings["output.table"] = "other_{1}"
+    job.until_end(78)
+    assert "lacks the records" in job.service.log()
+
+
+def test_a_change_of_string_keys_is_noticed(new_job):
+    job = new_job("id text PRIMARY KEY, n int", UPSERTS, [("a", {"n": 5})])
+    job.until_end()
+    for form, word in ("string", "without"), ("plain", "with"):
+        job.service.settings["key.format"] = form
+        job.until_end()
+        assert f"filled {word} key.format = string" in job.service.log()
 
 
 def test_a_new_column_has_no_default_and_says_so(new_job, database):
