@@ -322,6 +322,35 @@ static bool rows_check_rehearse(struct rows_check *it, const struct table_def *d
     return ok;
 }
 
+/* An earlier try at the takeover may have written beyond the sample's end. */
+static bool rows_check_other_jobs(struct rows_check *it, const struct target *target,
+                                  const struct batch *sample, struct err *err)
+{
+    struct shared_offsets next = {0};
+    char *warning = NULL;
+    bool ok;
+
+    if (!it->check.config->start_takeover || target->def == NULL) {
+        return true;
+    }
+    for (size_t i = 0; i < sample->range_count; i++) {
+        const struct range *range = &sample->ranges[i];
+        const struct shared_offset item = {.topic = target->topics.items[range->input],
+                                           .partition = range->partition,
+                                           .next_offset = range->until};
+
+        shared_offsets_put(&next, &item);
+    }
+    ok = database_admin_find_ahead(it->admin, target, &next, &warning, err);
+    if (warning != NULL) {
+        check_say(&it->check, "table", target->def->name, "another job is ahead");
+        check_fault(&it->check, "rows may be written twice: %s", warning);
+    }
+    free(warning);
+    shared_offsets_deinit(&next);
+    return ok;
+}
+
 static bool rows_check_table(struct rows_check *it, const struct target *target,
                              struct reading *reading, struct err *err)
 {
@@ -329,7 +358,8 @@ static bool rows_check_table(struct rows_check *it, const struct target *target,
     bool may_read;
     bool ok;
 
-    if (!reading_plan_sample(reading, check, err)) {
+    if (!reading_plan_sample(reading, check, err) ||
+        !rows_check_other_jobs(it, target, &reading->batch, err)) {
         return false;
     }
     reading_begin(reading, it->sampler);

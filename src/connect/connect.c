@@ -237,8 +237,9 @@ static void translate_kafka_key(struct sink *sink, const char *from, const char 
         sink_refuse(sink, from,
                     "the job would write the topic's own name into the key, not the routed one");
     }
-    sink_note(sink, "Create new tables yourself: the job fills the __connect_ columns, but doesn't "
-                    "create them");
+    sink->has_kafka_key = true;
+    sink_note(sink, "Leave output.create.tables off, and create new tables yourself: the job's "
+                    "would lack the __connect_ columns. It stops at a missing table");
 }
 
 static void translate_key(struct sink *sink)
@@ -298,7 +299,7 @@ static void translate_deletes(struct sink *sink)
     const bool truncates =
         sink->kind == SINK_DEBEZIUM && sink_is_on(sink, "truncate.enabled") && !sink->is_flattened;
 
-    if (drops_mark && !deletes && (sink->marks_deletes || !sink->is_flattened)) {
+    if (drops_mark && !deletes && sink->marks_deletes) {
         sink_refuse(sink, FROM,
                     "without __deleted, the sink writes a rewritten delete as an ordinary row, but "
                     "the job would ignore it");
@@ -339,7 +340,7 @@ static void translate_deletes(struct sink *sink)
     }
 }
 
-/* The job needs the key's fields and __deleted, so it refuses a list that has them. */
+/* The job needs the key's fields and the mark of a delete, so it refuses a list with them. */
 static void translate_excluded(struct sink *sink)
 {
     struct strlist fields = {0};
@@ -349,7 +350,8 @@ static void translate_excluded(struct sink *sink)
         const char *dot = strrchr(entry, '.');
         const char *field = dot != NULL ? dot + 1 : entry;
 
-        if (strcmp(field, "__deleted") != 0 && !strlist_has(&sink->key_fields, field)) {
+        if (!(sink->marks_deletes && strcmp(field, "__deleted") == 0) &&
+            !strlist_has(&sink->key_fields, field)) {
             strlist_add(&fields, mem_text(entry));
         }
     }
@@ -375,6 +377,15 @@ static void translate_unknown(struct sink *sink, const char *name)
               sink_keep(sink, mem_print("%s is left out: %s", sink_shown(sink, name), reason)));
 }
 
+/* With this setting, the job would create something else than the sink does. */
+static bool sink_leaves_off(const struct sink *sink, const char *ours)
+{
+    if (strcmp(ours, "output.create.tables") == 0) {
+        return sink->has_kafka_key || sink->converts_times;
+    }
+    return strcmp(ours, "output.create.columns") == 0 && sink->converts_times;
+}
+
 static void translate_by_name(struct sink *sink, const struct connect_setting *setting)
 {
     const char *matched = NULL;
@@ -398,7 +409,7 @@ static void translate_by_name(struct sink *sink, const struct connect_setting *s
             const char *value =
                 row->words != NULL ? sink_word(sink, setting->name, row->words) : setting->value;
 
-            if (row->ours != NULL && *value != '\0') {
+            if (row->ours != NULL && *value != '\0' && !sink_leaves_off(sink, row->ours)) {
                 sink_set(sink, setting->name, row->ours, value);
             }
         }
@@ -439,7 +450,7 @@ static void translate_all(struct sink *sink)
         sink_note(sink, "Unless they are JSON or strings, add the worker's key.converter, "
                         "value.converter and schema.registry.url");
     }
-    if (sink->kind == SINK_CONFLUENT &&
+    if (sink->kind == SINK_CONFLUENT && !sink->converts_times &&
         (sink_is_on(sink, "auto.create") || sink_is_on(sink, "auto.evolve"))) {
         sink_note(
             sink,

@@ -188,8 +188,12 @@ static void translate_timestamp(struct sink *sink, const char *alias)
         sink_note(sink, "TimestampConverter reads a string without a zone as UTC. For a "
                         "timestamptz column, add options=-cTimeZone%3DUTC to output.database");
     }
-    sink_note(sink, "The field of TimestampConverter needs a timestamp column. In a new table, "
-                    "create that yourself: the job would keep a number or a string");
+    sink->converts_times = true;
+    sink_note(sink,
+              "Leave output.create.tables and output.create.columns off: the field of "
+              "TimestampConverter needs a timestamp column, and would get a number or a string");
+    sink_note(sink, "Create new tables and columns before their records come. The job stops at a "
+                    "missing table, and leaves a field without a column out, with a warning");
 }
 
 static const char *transform_difference(const char *type)

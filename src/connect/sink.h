@@ -24,6 +24,8 @@ struct sink {
     const char *value_to_key;   /* the setting with the fields of ValueToKey; may be NULL */
     const char *key_extraction; /* the same for ExtractField$Key */
     size_t key_renames_count;   /* so many items of `renames` came before ValueToKey */
+    bool converts_times;        /* it has a TimestampConverter */
+    bool has_kafka_key;         /* pk.mode = kafka */
 
     struct config *config; /* checks each of our values */
     struct strlist lines, notes, refused;

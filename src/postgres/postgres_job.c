@@ -400,6 +400,52 @@ bool postgres_job_find_other(struct postgres *postgres, const struct config *con
     return true;
 }
 
+bool postgres_job_find_ahead(struct postgres *postgres, const char *job, const char *tables,
+                             const struct shared_offsets *next, char **warning_out, struct err *err)
+{
+    enum { JOB, TOPIC, PARTITION, OFFSET };
+    static const char MAY_READ[] =
+        "SELECT has_table_privilege(to_regclass('oncesink_job'), 'SELECT'), "
+        "has_table_privilege(to_regclass('oncesink_offset'), 'SELECT')";
+    static const char OF_SHARED[] =
+        "UNION ALL SELECT topic, partition, next_offset FROM oncesink_offset WHERE job = j.job";
+    char *sql;
+
+    *warning_out = NULL;
+    if (!postgres_run(postgres, mem_text(MAY_READ), err)) {
+        return false;
+    }
+    if (!postgres_is_true(postgres, 0, 0)) {
+        return true;
+    }
+    sql = mem_print("SELECT job, o.* FROM oncesink_job j, LATERAL (SELECT * FROM "
+                    "jsonb_to_recordset(CASE ledger WHEN '" SHARED "' THEN '[]' ELSE offsets END) "
+                    "AS i (topic text, partition int, \"offset\" bigint) %s) o "
+                    "WHERE " TABLES_SQL " = '[]' OR (job, topic) IN (SELECT job, t ->> 'topic' "
+                    "FROM oncesink_job, jsonb_array_elements(" TABLES_SQL ") t "
+                    "WHERE t IN (SELECT jsonb_array_elements('%s'))) ORDER BY written DESC, 2, 3",
+                    postgres_is_true(postgres, 0, 1) ? OF_SHARED : "", tables);
+    if (!postgres_run(postgres, sql, err)) {
+        return false;
+    }
+    for (int row = 0; *warning_out == NULL && row < postgres_row_count(postgres); row++) {
+        const char *other = postgres_text(postgres, row, JOB);
+        const int64_t offset = postgres_number(postgres, row, OFFSET);
+        const struct shared_offset *ours =
+            shared_offsets_find(next, postgres_text(postgres, row, TOPIC),
+                                (int32_t)postgres_number(postgres, row, PARTITION));
+
+        if (ours != NULL && offset > ours->next_offset && strcmp(other, job) != 0) {
+            *warning_out = mem_print(
+                "job '%s' is at offset %" PRId64 " of '%s'[%d], and this job only at %" PRId64
+                ". Before a new job's first start, give the connector the old job's "
+                "offsets, as in oncesink-jdbc(7)",
+                other, offset, ours->topic, (int)ours->partition, ours->next_offset);
+        }
+    }
+    return true;
+}
+
 /* Releases before 0.4 stop at the other ledger's name, if the batch is above 0. Their
  * oncesink-recover can't read these offsets, so it doesn't go on from them either. */
 bool postgres_job_commit_shared(struct postgres *postgres, const char *job,

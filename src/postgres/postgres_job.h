@@ -5,6 +5,7 @@
 
 #include "ledger/ledger_database.h"
 #include "postgres/postgres.h"
+#include "protocol/shared_offsets.h"
 
 /* Begins a transaction of the job. All settings end with it, so a pooler may give the connection to
  * others.
@@ -136,6 +137,13 @@ MUST_CHECK bool postgres_job_add_tables(struct postgres *postgres, const char *j
  * frees its name; NULL = there is none. */
 MUST_CHECK bool postgres_job_find_other(struct postgres *postgres, const struct config *config,
                                         int64_t table, char **job_out, struct err *err);
+
+/* Finds another job that is beyond the offsets `next`, and that fills one of `tables` (as in struct
+ * postgres_job) or has stored none. It skips what the role may not read. The caller frees the
+ * warning; NULL = there is no such job. */
+MUST_CHECK bool postgres_job_find_ahead(struct postgres *postgres, const char *job,
+                                        const char *tables, const struct shared_offsets *next,
+                                        char **warning_out, struct err *err);
 
 /* Instead of postgres_job_commit: stores that the job is shared from now on, and commits. A process
  * that runs alone stops when it reads the row. `key` and `mapping`, which may be NULL, are for a

@@ -357,7 +357,8 @@ const char *ddl_add_change(struct ddl *ddl, const struct dialect *dialect, struc
         return missing;
     }
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
-        if (!yyjson_equals_str(name, CHANGE_DELETED_FIELD) &&
+        if ((!yyjson_equals_str(name, CHANGE_DELETED_FIELD) ||
+             soft_delete_is_ordinary_field(settings)) &&
             !field_map_excludes(map, change_json_name(name)) &&
             !(settings->rules == TABLE_RULES_JDBC &&
               jdbc_drops_field(change, &change->row, change_json_name(name)))) {

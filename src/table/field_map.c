@@ -3,6 +3,7 @@
 #include "base/log.h"
 #include "base/strbuf.h"
 #include "table/row.h"
+#include "table/soft_delete.h"
 
 #include <yyjson.h>
 
@@ -90,6 +91,12 @@ static const struct table_key *field_map_find_key(const struct field_map *map)
     return NULL;
 }
 
+static bool field_map_is_mark(const struct field_map *map, const char *name)
+{
+    return strcmp(name, CHANGE_DELETED_FIELD) == 0 &&
+           !soft_delete_is_ordinary_field(&map->config->table);
+}
+
 /* True: the column of that name is the version, the mark of a delete, or in the key. */
 static bool field_map_needs(const struct field_map *map, const char *name)
 {
@@ -97,7 +104,7 @@ static bool field_map_needs(const struct field_map *map, const char *name)
     const struct table_def *def = map->def;
     const struct column *column = def == NULL ? NULL : table_def_column(def, name, strlen(name), 0);
 
-    if (strcmp(name, CHANGE_DELETED_FIELD) == 0 ||
+    if (field_map_is_mark(map, name) ||
         (settings->version != NULL && strcmp(name, settings->version) == 0)) {
         return true;
     }
@@ -109,7 +116,7 @@ static bool field_map_needs(const struct field_map *map, const char *name)
 /* output.table.include needn't name a field whose column is needed. */
 static bool field_map_leaves_out(const struct field_map *map, const char *field, const char *column)
 {
-    if (field_map_needs(map, column) || strcmp(field, CHANGE_DELETED_FIELD) == 0) {
+    if (field_map_needs(map, column) || field_map_is_mark(map, field)) {
         return mapping_lists(&map->scope, map->config->table.exclude, field);
     }
     return mapping_excludes(&map->scope, field);
@@ -203,7 +210,9 @@ static const char *field_map_lost_field(const struct field_map *map)
 {
     const struct config *config = map->config;
     struct strlist fields = mapping_fields(&map->scope, config->table.exclude);
-    const char *lost = strlist_has(&fields, CHANGE_DELETED_FIELD) ? CHANGE_DELETED_FIELD : NULL;
+    const bool loses_mark = strlist_has(&fields, CHANGE_DELETED_FIELD) &&
+                            !soft_delete_is_ordinary_field(&config->table);
+    const char *lost = loses_mark ? CHANGE_DELETED_FIELD : NULL;
 
     for (size_t i = 0; i < map->key_fields.count; i++) {
         lost = strlist_has(&fields, map->key_fields.items[i]) ? map->key_fields.items[i] : lost;

@@ -4,6 +4,7 @@
 #include "table/compat.h"
 #include "table/jdbc.h"
 #include "table/version_guard.h"
+#include "table/soft_delete.h"
 
 #include <stdio.h>
 #include <yyjson.h>
@@ -101,8 +102,9 @@ static void row_builder_read_flat_delete(struct row_builder *builder)
     struct row *row = builder->row;
     yyjson_val *value = NULL;
 
-    if (builder->finding == FIND_NOTHING &&
-        builder->source->settings->deletes != TABLE_DELETES_MARK) {
+    if (soft_delete_is_ordinary_field(builder->source->settings) ||
+        (builder->finding == FIND_NOTHING &&
+         builder->source->settings->deletes != TABLE_DELETES_MARK)) {
         return;
     }
     if (mark != NULL && mark == table_def_field_column(builder->def, CHANGE_DELETED_FIELD,

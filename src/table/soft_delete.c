@@ -23,6 +23,11 @@ struct column *soft_delete_column(const struct table_def *def,
     return table_def_column(def, name, strlen(name), 0);
 }
 
+bool soft_delete_is_ordinary_field(const struct table_settings *settings)
+{
+    return settings->rules == TABLE_RULES_JDBC && settings->deletes != TABLE_DELETES_MARK;
+}
+
 bool soft_delete_is_text(const struct column *column)
 {
     if (column->kind == COLUMN_ANY) {

@@ -23,4 +23,8 @@ MUST_CHECK bool soft_delete_check(const struct table_def *def,
 /* The column gets the texts true and false, as from Debezium. Any other one gets 1 and 0. */
 bool soft_delete_is_text(const struct column *column);
 
+/* A flat record's __deleted is an ordinary field, as it is to the JDBC sinks. A job that marks
+ * deletes fills that field's column itself, and so must read it as a delete. */
+bool soft_delete_is_ordinary_field(const struct table_settings *settings);
+
 #endif

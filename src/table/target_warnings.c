@@ -50,7 +50,7 @@ static void warnings_tell_left_out(const struct target *target, const struct ddl
     for (size_t i = 0; i < ddl->count; i++) {
         list_add(&names, ddl->columns[i].name);
     }
-    log_line(target->warnings.has_batch ? LOG_WARNING : LOG_INFO,
+    log_line(target->warnings.has_batch || target->def->is_jdbc ? LOG_WARNING : LOG_INFO,
              "%s has no column for these %sfields, which are left out: %s. To keep them from now "
              "on, set output.create.columns = true, or: %s",
              target->def->name, target->warnings.has_batch ? "new " : "", strbuf_text(&names),

@@ -302,8 +302,8 @@ END
     local all=("${keyed[@]}"
         pk.fields=id transforms=r "transforms.r.type=$kafka.ReplaceField\$Value")
     sink 0 "${all[@]}" delete.enabled=true transforms.r.exclude=id,a,__deleted
-    has 'output.table.exclude = a'
-    sink 78 "${all[@]}" transforms.r.exclude=__deleted
+    has 'output.table.exclude = a, __deleted'
+    sink 0 "${all[@]}" transforms.r.exclude=__deleted
     sink 78 "${all[@]}" transforms.r.renames=id:ID
     sink 0 "${all[@]}" transforms.r.renames=id:ID quote.sql.identifiers=never
 }
@@ -315,6 +315,14 @@ END
     has 'output.table.key = none'
     sink 78 "${keyed[@]}" pk.mode=kafka pk.fields=t,p,o
     routed 78 t u primary.key.mode=kafka
+}
+
+@test "the job creates nothing that would differ from the sink's" {
+    sink 0 "${keyed[@]}" pk.mode=kafka auto.{create,evolve}=true
+    [ "$(grep '^output.create' job.conf | tr -s ' ')" = 'output.create.columns = true' ]
+    sink 0 schema.evolution=basic transforms=t "transforms.t.type=$kafka.TimestampConverter\$Value" \
+        transforms.t.{field=at,target.type=Timestamp}
+    [ "$(grep -c '^output.create' job.conf)" = 0 ]
 }
 
 @test "comments tell of Debezium's versions, the way back and the latency" {

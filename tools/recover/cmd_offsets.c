@@ -64,9 +64,10 @@ static bool offsets_find_shared(struct survey *survey, int64_t *waiting_out, str
     }
     if (members > 0) {
         return err_set(err, ERR_TEMPORARY, 0,
-                       "group '%s' has members: stop all processes of the job, then try again. A "
-                       "process that has failed counts until its session times out",
-                       survey->config->group_id);
+                       "group '%s' has members: stop all processes of the job, then try again. "
+                       "Even a stopped process counts for session.timeout.ms, so wait %d seconds",
+                       survey->config->group_id,
+                       (int)(survey->config->session_timeout_ms / 1000) + 1);
     }
     if (!database_admin_await_commits(survey->database_admin, err) ||
         !survey_ask_shared(survey, err)) {

@@ -267,6 +267,42 @@ static const struct batch *database_batch_to_load(const struct database *databas
     return needs_all ? NULL : &job->active.plan;
 }
 
+/* A second try at a takeover, under a new name, may begin before the first one's offsets. */
+static bool database_warn_of_job_ahead(struct database *database, struct err *err)
+{
+    const struct job *job = database->job;
+    struct shared_offsets next = {0};
+    char *warning = NULL;
+    char *tables = NULL;
+    bool ok;
+
+    if (database->has_seen_jobs || !second_writer_is_watched(job->runtime.config)) {
+        return true;
+    }
+    database_list_held(database, &next);
+    for (size_t i = 0; !database->is_shared && i < job->topics.inputs.count; i++) {
+        const struct ledger_input *input = &job->topics.inputs.items[i];
+        const int64_t range = batch_find_range(&job->active.plan, input->topic, input->partition);
+        const struct shared_offset item = {
+            .topic = input->topic,
+            .partition = input->partition,
+            .next_offset = range < 0 ? input->next_offset : job->active.plan.ranges[range].from};
+
+        shared_offsets_put(&next, &item);
+    }
+    ok = database_list_tables(database, &tables, err) &&
+         postgres_job_find_ahead(database->postgres, job->runtime.config->job_name, tables, &next,
+                                 &warning, err);
+    if (warning != NULL) {
+        log_warning("rows may be written twice: %s", warning);
+    }
+    database->has_seen_jobs = ok && next.count > 0; /* a member begins without partitions */
+    free(warning);
+    free(tables);
+    shared_offsets_deinit(&next);
+    return ok;
+}
+
 /* Once, at the start. The job's row names the tables of quiet topics, too, so that another job's
  * truncate is refused. Releases before 0.6 have named none. */
 static bool database_note_tables(struct database *database, struct err *err)
@@ -287,6 +323,7 @@ static bool database_note_tables(struct database *database, struct err *err)
          err->kind == ERR_DECISION;
     database->has_noted_tables =
         ok && database_list_tables(database, &tables, err) &&
+
         postgres_job_add_tables(database->postgres, job->runtime.config->job_name, tables, true,
                                 err);
     free((void *)names);
@@ -310,7 +347,8 @@ static bool database_load_columns(struct database *database, void *arg, struct e
         }
         database->has_warned = true;
     }
-    if (!database->has_noted_tables && !database_note_tables(database, err)) {
+    if ((!database->has_noted_tables && !database_note_tables(database, err)) ||
+        !database_warn_of_job_ahead(database, err)) {
         return false;
     }
     /* Only when staging takes a moment: an open transaction holds back PostgreSQL's vacuum. */

@@ -2,11 +2,13 @@
 
 #include "base/failpoint.h"
 #include "base/mem.h"
+#include "base/strbuf.h"
 #include "parts/database/database_columns.h"
 #include "postgres/postgres_source.h"
 #include "postgres/postgres_write.h"
 #include "table/near_miss.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 enum { RETRY_MS = 500 };
@@ -320,6 +322,25 @@ bool database_admin_may_read(struct database_admin *admin, const struct table_de
                              bool *may_out, struct err *err)
 {
     return postgres_lookup_may_read(admin->postgres, def, may_out, err);
+}
+
+bool database_admin_find_ahead(struct database_admin *admin, const struct target *target,
+                               const struct shared_offsets *next, char **warning_out,
+                               struct err *err)
+{
+    struct buffer tables = {0};
+    bool ok;
+
+    strbuf_add(&tables, "[");
+    for (size_t i = 0; i < target->topics.count; i++) {
+        strbuf_add(&tables, "%s{\"topic\":\"%s\",\"oid\":%" PRId64 "}", i == 0 ? "" : ",",
+                   target->topics.items[i], target->def->id);
+    }
+    strbuf_add(&tables, "]");
+    ok = postgres_job_find_ahead(admin->postgres, admin->config->job_name, tables.at, next,
+                                 warning_out, err);
+    buffer_deinit(&tables);
+    return ok;
 }
 
 bool database_admin_look_up(struct database_admin *admin, const struct table_def *def,

@@ -145,6 +145,11 @@ MUST_CHECK bool database_admin_load_tables(struct database_admin *admin, struct 
 MUST_CHECK bool database_admin_may_read(struct database_admin *admin, const struct table_def *def,
                                         bool *may_out, struct err *err);
 
+/* As postgres_job_find_ahead, for a table that exists. */
+MUST_CHECK bool database_admin_find_ahead(struct database_admin *admin, const struct target *target,
+                                          const struct shared_offsets *next, char **warning_out,
+                                          struct err *err);
+
 /* As postgres_lookup. That has its own time limit, so the patience is ten minutes from now on. */
 MUST_CHECK bool database_admin_look_up(struct database_admin *admin, const struct table_def *def,
                                        struct lookup_row *const *rows, size_t count,

@@ -49,6 +49,7 @@ struct database {
     bool has_noted_tables;
     int64_t watch_ms;      /* job clock: when database_watch_group is due next */
     size_t watched_inputs; /* how many partitions the job had at its last look */
+    bool has_seen_jobs;    /* it has looked for another job that is ahead */
 
     /* The rest is a member's. */
     struct strlist with_upsert, without_upsert; /* the tables of database_note_upserts */

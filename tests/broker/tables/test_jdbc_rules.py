@@ -164,6 +164,22 @@ def test_a_change_of_string_keys_is_noticed(new_job):
         assert f"filled {word} key.format = string" in job.service.log()
 
 
+@pytest.mark.parametrize("columns, settings, wanted", [
+    pytest.param("", CREATES, "(1,6,true)", id="new table"),
+    pytest.param("id int PRIMARY KEY, n int", CREATES, "(1,6,true)", id="new column"),
+    pytest.param("id int PRIMARY KEY, n int", {}, "(1,6)", id="no column"),
+    pytest.param("", CREATES | {"output.table.include": "id, n"}, "(1,6)", id="not included"),
+    pytest.param("", CREATES | {"output.table.exclude": "__deleted"}, "(1,6)", id="excluded"),
+])
+def test_a_flat_records_deleted_is_an_ordinary_field(new_job, database, columns, settings, wanted):
+    job = new_job(columns, UPSERTS | JDBC | settings, [({"id": 1}, {"id": 1, "n": 6, "__deleted": "true"}),
+                                                       ({"id": 2}, {"id": 2, "n": 7}), ({"id": 2}, None)])
+    job.until_end()
+    assert rows(database) == wanted
+    warnings = [line for line in job.service.log().splitlines() if "warn" in line and "left out: __deleted" in line]
+    assert bool(warnings) == (not settings)
+
+
 def test_a_new_column_has_no_default_and_says_so(new_job, database):
     job = new_job("id int", INSERTS | JDBC | CREATES, [typed(id=1, n=5, tier=7, card=4)])
     job.until_end()

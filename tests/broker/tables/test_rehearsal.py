@@ -7,6 +7,7 @@ import pytest
 
 from manual import blocks
 from service import program
+from shared_sql import POD
 
 ORDERS = """CREATE TABLE t (id int PRIMARY KEY, n int UNIQUE, at timestamptz, note varchar(5));
             INSERT INTO t VALUES (1, 11, '2026-03-01 10:00Z', 'new'), (2, 20, '2026-03-01 10:00Z', 'new');"""
@@ -74,6 +75,24 @@ def test_a_right_table_has_no_finding_and_is_only_read(taker, database):
 ])
 def test_it_finds(taker, change, settings, finding):
     assert finding in rehearse(taker(ORDERS + change, RECORDS), 77, *settings)
+
+
+@pytest.mark.parametrize("settings", [{}, POD], ids=["alone", "shared"])
+def test_a_second_try_is_told_that_the_first_is_ahead(taker, settings):
+    job = taker(ORDERS + "CREATE TABLE u (LIKE t INCLUDING ALL); INSERT INTO u TABLE t", RECORDS)
+    job.service.settings |= {"input.start.takeover": "true", **settings}
+    job.feed(order(4, 40))
+    job.until_end()
+    assert "written twice" not in job.service.log() + rehearse(job, 0)
+    again = f"{job.name}-again"
+    job.service.settings |= {"job.name": again, "group.id": again, "ledger.path": job.service.folder / "again.db"}
+    told = f"job '{job.name}' is at offset 6"
+    assert told in " ".join(rehearse(job, 77).split())
+    rehearse(job, 0, "output.table=u")
+    job.until_end()
+    assert told in job.service.log()
+    job.topics("alter_group", group=f"connect-{job.name}", offsets={f"{job.name}-in": {0: 6}})
+    rehearse(job, 0)
 
 
 def test_an_ignored_delete_of_an_older_row_is_named(taker):
