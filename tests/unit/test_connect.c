@@ -5,11 +5,14 @@
 #include "config/config_table.h"
 #include "connect/connect_names.h"
 
+#include <fnmatch.h>
 #include <setjmp.h>
 #include <stdarg.h>
-#include <string.h>
 
 #include <cmocka.h>
+
+static const char OF_LIBRDKAFKA[] =
+    "@(bootstrap.servers|security.protocol|sasl.@(mechanism|username|password))";
 
 static void a_sink_s_name_gives_ours(void **state)
 {
@@ -28,7 +31,7 @@ static void each_of_our_names_is_a_setting(void **state)
         const char *ours = CONNECT_NAMES[i].ours;
         const char *alias;
 
-        if (ours != NULL && strcmp(ours, "bootstrap.servers") != 0) { /* librdkafka's */
+        if (ours != NULL && fnmatch(OF_LIBRDKAFKA, ours, FNM_EXTMATCH) != 0) {
             assert_non_null(config_row_find(ours, &alias));
         }
     }
