@@ -24,9 +24,10 @@ _numbers = itertools.count(1)
 class Life:
     """`frail`: the output has two replicas, and one is enough. So an unclean election can take
     acknowledged records away; `lost` is what it took, by output partition.
-    `old`: its records are so old that brokers forget their producers (R9)."""
+    `old`: its records are so old that brokers forget their producers (R9).
+    `partitions`: of the inputs together, and of the output."""
 
-    def __init__(self, topics, folder, mode, frail, old):
+    def __init__(self, topics, folder, mode, frail, old, partitions=3, settings=None):
         self.mode, self.frail, self.old = mode, frail, old
         self.topics = topics
         self.at_risk = False    # an unclean election has begun
@@ -34,10 +35,10 @@ class Life:
         self.rounds = 0
         self.job = Job(
             topics, folder, f"{'frail' if frail else 'firm'}-{'old' if old else 'young'}-{mode}-{next(_numbers)}",
-            inputs={"a": 2, "b": 1}, outputs={"out": 3}, partitioner="key",
+            inputs={"a": partitions - 1, "b": 1}, outputs={"out": partitions}, partitioner="key",
             configs={"out": {"min.insync.replicas": 1}} if frail else None,
             replicas={"out": 2} if frail else None,
-            settings={**MODES[mode], "recovery.settle.ms": SETTLE_MS, "speculation.enabled": "true"})
+            settings={**MODES[mode], **(settings or {"recovery.settle.ms": SETTLE_MS, "speculation.enabled": "true"})})
         self.service = self.job.service
         self.service.start(delay_us=DELAY_US)
         self.more = 0

@@ -27,7 +27,8 @@ The first rule that matches a request decides what becomes of it; without one it
     let_pass()                  ends the search for a rule, and keeps the bytes in the log
 
 proxy.bytes_per_s = N makes the line to the brokers slow for the connections that come from then on: what a client
-has written and the line hasn't carried stays in the client's kernel.
+has written and the line hasn't carried stays in the client's kernel. proxy.round_trip_s = S likewise puts the
+brokers that far behind the proxy (distance.py).
 
 What stands behind a cut request on the same connection may reach the broker or not, as in life. Rules may
 be added and removed at any time, from any thread. Two threads a connection; a test's dozen is no matter.
@@ -39,6 +40,8 @@ import socket
 import struct
 import threading
 import time
+
+from distance import Distance
 
 CONNECT_S_MAX = 10
 ANSWER_S_MAX = 30
@@ -203,7 +206,8 @@ class Proxy:
         self._connections = set()
         self._count = 0
         self._listeners = []
-        self.bytes_per_s = None
+        self._distances = []
+        self.bytes_per_s = self.round_trip_s = None
         self.carried = 0        # bytes, by slow connections
         self.closing = threading.Event()
 
@@ -211,6 +215,7 @@ class Proxy:
         for broker, (port, upstream) in enumerate(self._ports):
             listener = socket.create_server(("127.0.0.1", port))
             self._listeners.append(listener)
+            self._distances.append(Distance(upstream, 0).__enter__())
             _thread(self._accept, listener, broker, upstream)
         return self
 
@@ -218,6 +223,8 @@ class Proxy:
         self.closing.set()
         for listener in self._listeners:
             _end(listener)
+        for distance in self._distances:
+            distance.__exit__()
         self.cut()
 
     def add(self, act, api=None, client="", nth=1, times=1, chance=None, when=None, seed=0):
@@ -239,7 +246,7 @@ class Proxy:
         with self._changed:
             self._rules.clear()
             self._seen.clear()
-            self.bytes_per_s, self.carried = None, 0
+            self.bytes_per_s, self.round_trip_s, self.carried = None, None, 0
 
     def seen(self, api=None, client="", act=None):
         """The requests so far, oldest first."""
@@ -294,8 +301,10 @@ class Proxy:
                 client, _ = listener.accept()
             except OSError:
                 return
+            far = self._distances[broker]
+            far.round_trip_s = self.round_trip_s or 0
             try:
-                server = socket.create_connection(("127.0.0.1", upstream), CONNECT_S_MAX)
+                server = socket.create_connection(("127.0.0.1", far.port if far.round_trip_s else upstream), CONNECT_S_MAX)
             except OSError:     # a broker that is away: the client is to see it as such
                 client.close()
                 continue

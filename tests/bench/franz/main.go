@@ -2,7 +2,8 @@
 //
 //	[HEADER=1] franz_loop BOOTSTRAP INPUT OUTPUT COUNT BATCH
 //
-// The offsets go with the transaction. HEADER=1 gives each record a header with our name and length.
+// The offsets go with the transaction, which has BATCH records, or with 0 those of one poll.
+// HEADER=1 gives each record a header with our name and length.
 package main
 
 import (
@@ -50,7 +51,7 @@ func main() {
 		check(session.Begin())
 		first := kgo.AbortingFirstErrPromise(session.Client())
 		n := 0
-		for n < batch && total+n < count {
+		for n < max(batch, 1) && total+n < count {
 			session.PollRecords(ctx, batch-n).EachRecord(func(r *kgo.Record) {
 				session.Produce(ctx, copied(r), first.Promise())
 				n++

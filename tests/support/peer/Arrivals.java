@@ -16,6 +16,8 @@ import org.apache.kafka.common.TopicPartition;
  * Command arrivals: {"name": ANY} → {"TOPIC/PARTITION": [[SECONDS, LEDGER], ...]}: what has come since
  * the last answer, one entry for what came together. SECONDS are those of CLOCK_MONOTONIC, which
  * Python's time.monotonic() has, too; LEDGER is the writer's, as the provenance header has it.
+ * Command latencies: {"topics": [NAME], "count": N} → {"ms": [MS, ...]}: reads so many records, and
+ * tells how long after its timestamp each one came.
  */
 final class Arrivals {
     private static final Duration POLL = Duration.ofMillis(20);
@@ -47,6 +49,24 @@ final class Arrivals {
             SEEN.remove(name);
         }
         return Peer.JSON.createObjectNode();
+    }
+
+    static ObjectNode latencies(Peer.Call call) throws Exception {
+        List<TopicPartition> partitions = Topics.partitionsOf(Clients.admin(call.bootstrap()),
+            Topics.texts(call.request().get("topics")));
+        ObjectNode result = Peer.JSON.createObjectNode();
+        ArrayNode found = result.putArray("ms");
+        try (KafkaConsumer<byte[], byte[]> consumer =
+            Clients.consumer(call.bootstrap(), "read_committed")) {
+            consumer.assign(partitions);
+            partitions.forEach(partition -> consumer.seek(partition, 0));
+            while (found.size() < call.number("count", 0) && !call.stop().get()) {
+                var records = consumer.poll(POLL);
+                long now = System.currentTimeMillis();
+                records.forEach(record -> found.add(now - record.timestamp()));
+            }
+        }
+        return result;
     }
 
     private static void note(String name, TopicPartition partition, double now, String ledger) {

@@ -83,6 +83,7 @@ public final class Peer {
         Map.entry("tally", Tally::run),
         Map.entry("watch", Arrivals::watch),
         Map.entry("arrivals", Arrivals::tell),
+        Map.entry("latencies", Arrivals::latencies),
         Map.entry("check", Check::run)));
 
     private static final Map<Long, AtomicBoolean> RUNNING = new ConcurrentHashMap<>();

@@ -36,9 +36,9 @@ def send_all(pieces_to_send, target):
 
 
 class Distance:
-    def __init__(self, server_port, round_trip_s):
+    def __init__(self, server_port, round_trip_s, port=0):
         self.server_port, self.round_trip_s = server_port, round_trip_s
-        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.listener = socket.create_server(("127.0.0.1", port))
         self.port = self.listener.getsockname()[1]
 
     def __enter__(self):
@@ -59,10 +59,11 @@ class Distance:
 
         def arrivals():
             for due, piece in iter(under_way.get, None):
-                time.sleep(max(0, due - time.monotonic()))
+                if (early_s := due - time.monotonic()) > 0:
+                    time.sleep(early_s)
                 yield piece
 
-        with client, socket.create_connection(("127.0.0.1", self.server_port)) as server:
+        with client, contextlib.suppress(ConnectionError), socket.create_connection(("127.0.0.1", self.server_port)) as server:
             for each in client, server:
                 each.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             threads = [in_thread(send_all, pieces(client), server), in_thread(send_all, arrivals(), client)]
