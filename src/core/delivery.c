@@ -173,7 +173,7 @@ static enum producer_answer send_alone(struct delivery *delivery, struct output_
     if (is_back) {
         delivery->supply->release(delivery, record->cookie);
     }
-    if (!is_there) {
+    if (!is_there || !delivery_producer_note_quota(delivery, err)) {
         return PRODUCER_BROKEN;
     }
     output->alone = false;
@@ -289,6 +289,9 @@ static bool take_turn(struct delivery *delivery, struct progress_of_turn *turn, 
 
 static bool save_progress(struct delivery *delivery, struct err *err)
 {
+    if (!delivery_producer_note_quota(delivery, err)) {
+        return false;
+    }
     /* Only an idempotent copy has checkpoints (R6, the place). */
     if (delivery->transaction != NULL || delivery->active->plan.is_staged) {
         return true;

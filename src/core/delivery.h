@@ -97,6 +97,7 @@ struct delivery {
     /* The active batch's plan, and the settlement before it, may not be on the disk yet: the
      * producer holds what it is given, or its transaction isn't committed, and no mark begins. */
     bool unsynced;
+    int64_t throttled_ms; /* CLOCK_MONOTONIC: the ledger knows of throttling up to this time */
 
     /* The batch under way. */
     const struct supply *supply;

@@ -11,13 +11,14 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "kafka/client_cluster.h"
+#include "kafka/client_quota.h"
 #include "parts/clusters/clusters.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { ABORT_MS = 3000 };
+enum { ABORT_MS = 3000, NOTE_QUOTA_MS = 60000 };
 
 static void find_origin(void *arg, const void *cookie, struct record_origin *origin_out)
 {
@@ -189,4 +190,22 @@ bool delivery_producer_check_cluster(const struct delivery *delivery, struct err
     client_cluster_ask(producer_handle(delivery->producer), now);
     return strcmp(now, delivery->topics->clusters[SIDE_OUTPUTS]) == 0 ||
            clusters_check_producer(delivery->topics, producer_handle(delivery->producer), err);
+}
+
+static bool note_quota_steps(void *arg, struct err *err)
+{
+    const struct runtime *runtime = arg;
+
+    return ledger_note_throttled(runtime->ledger, clock_wall_ms(&runtime->clock), err);
+}
+
+bool delivery_producer_note_quota(struct delivery *delivery, struct err *err)
+{
+    int64_t exceeded_ms = client_quota_producer_exceeded_ms();
+
+    if (delivery->transaction != NULL || exceeded_ms <= delivery->throttled_ms) {
+        return true;
+    }
+    delivery->throttled_ms = exceeded_ms + NOTE_QUOTA_MS;
+    return runtime_transaction(delivery->runtime, note_quota_steps, delivery->runtime, err);
 }

@@ -25,6 +25,10 @@ void delivery_producer_purge(struct delivery *delivery);
  * ERR_LEDGER: the plan can't be written there, and nothing goes out. */
 MUST_CHECK bool delivery_await_disk(struct delivery *delivery, bool wait, struct err *err);
 
+/* Idempotent: tells the ledger if a quota has throttled the producer, at most once a minute. A
+ * recovery then waits longer (R3, the settle wait). Call it while records are in flight. */
+MUST_CHECK bool delivery_producer_note_quota(struct delivery *delivery, struct err *err);
+
 /* Before acknowledgements are believed. ERR_DECISION: they came from another cluster than the
  * outputs'. */
 MUST_CHECK bool delivery_producer_check_cluster(const struct delivery *delivery, struct err *err);

@@ -18,6 +18,7 @@
 #include "core/keeper_ledger.h"
 
 #include "base/advice.h"
+#include "base/clamp.h"
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/log.h"
@@ -36,27 +37,51 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-enum { LOOK_STEP_MS = 40 };
+enum {
+    LOOK_STEP_MS = 40,
+    SETTLE_MS = 1000,
+    SETTLE_REPLICATED_MS = 3000,
+    SETTLE_THROTTLED_MS_MAX = 60000,
+    THROTTLED_AGE_MS_MAX = 600000,
+};
 
 /* ---- the settle wait with the read-back in it ---- */
 
-static int64_t settle_ms(const struct recovery *recovery)
+int64_t recovery_settle_ms(const struct config *config, bool is_replicated, struct ledger *ledger,
+                           int64_t wall_ms)
 {
-    const struct topics *topics = recovery->topics;
-    int64_t set_ms = recovery->runtime->config->recovery_settle_ms;
+    int64_t wait_ms = is_replicated ? SETTLE_REPLICATED_MS : SETTLE_MS;
+    bool was_throttled = false;
+    struct err unknown; /* then the longer wait is the safe one */
 
-    if (set_ms >= 0) {
-        return set_ms;
+    if (config->recovery_settle_ms >= 0) {
+        return config->recovery_settle_ms;
     }
-    for (size_t i = 0; i < topics->outputs.count; i++) {
+    if (ledger != NULL &&
+        (!ledger_was_throttled(ledger, wall_ms - THROTTLED_AGE_MS_MAX, &was_throttled, &unknown) ||
+         was_throttled)) {
+        wait_ms = clamp(config->request_timeout_ms, wait_ms, SETTLE_THROTTLED_MS_MAX);
+        log_notice("a quota has throttled this job, so brokers may still hold its last requests: "
+                   "waiting %" PRId64 " ms for them (recovery.settle.ms)",
+                   wait_ms);
+    }
+    return wait_ms;
+}
+
+static int64_t settle_ms(const struct recovery *recovery, bool is_in_doubt)
+{
+    const struct runtime *runtime = recovery->runtime;
+    const struct topics *topics = recovery->topics;
+    bool is_replicated = false;
+
+    for (size_t i = 0; !is_replicated && i < topics->outputs.count; i++) {
         const struct topic_info *info =
             topic_sides_find(&topics->metadata, SIDE_OUTPUTS, topics->outputs.items[i].topic);
 
-        if (info != NULL && info->replicas > 1) {
-            return SETTLE_REPLICATED_MS;
-        }
+        is_replicated = info != NULL && info->replicas > 1;
     }
-    return SETTLE_MS;
+    return recovery_settle_ms(runtime->config, is_replicated, is_in_doubt ? runtime->ledger : NULL,
+                              clock_wall_ms(&runtime->clock));
 }
 
 /* Warns once, and keeps the status up to date. */
@@ -80,11 +105,12 @@ static void tell_slow_replica(const struct output_scan *scan, bool *told)
 static bool wait_and_read(struct output_scan *scan, int64_t began_ms, struct err *err)
 {
     struct recovery *recovery = scan->recovery;
+    const int64_t wait_ms = settle_ms(recovery, true);
     bool told = false;
 
     for (;;) {
         bool over = verdict_settle_wait_is_over(clock_monotonic_ms(), began_ms, scan->last_ours_ms,
-                                                settle_ms(recovery));
+                                                wait_ms);
         int64_t found = scan->found;
 
         if (!output_scan_extend(scan, err) || !output_scan_read(scan, err)) {
@@ -127,7 +153,7 @@ static void after_look(const struct output_scan *scan, bool recovered)
     for (size_t i = 0; recovered && i < outputs->count; i++) {
         outputs->items[i].alone = true;
     }
-    late_writes_begin(recovery, recovered ? 0 : settle_ms(recovery));
+    late_writes_begin(recovery, recovered ? 0 : settle_ms(recovery, false));
 }
 
 static bool note_found(struct recovery *recovery, const struct output_scan *scan, struct err *err)

@@ -7,8 +7,11 @@
 
 #include "core/recovery.h"
 
-/* The defaults of recovery.settle.ms, for outputs with one replica and with more. */
-enum { SETTLE_MS = 1000, SETTLE_REPLICATED_MS = 3000 };
+/* recovery.settle.ms, or its default (R3, the settle wait). That is longer if the outputs are
+ * replicated, and much longer if the ledger tells of a quota; the log then says so. `ledger` may be
+ * NULL. */
+int64_t recovery_settle_ms(const struct config *config, bool is_replicated, struct ledger *ledger,
+                           int64_t wall_ms);
 
 /* At start, the outputs being arranged and the ledger's rows known: looks through the tail of every
  * output that this process hasn't looked at (transactional: learns its end only, the mark tells the

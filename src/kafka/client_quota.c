@@ -10,7 +10,7 @@ enum { LOG_EVERY_MS = 3600000, RECENT_MS = 30000 };
 
 /* CLOCK_MONOTONIC; 0 = never. By rd_kafka_type_t: producers write, the others read. */
 static _Atomic int64_t logged_ms[2];
-static _Atomic int64_t exceeded_ms;
+static _Atomic int64_t exceeded_ms, producer_exceeded_ms;
 
 static void on_throttle(rd_kafka_t *client, const char *broker, int32_t broker_id, int wait_ms,
                         void *opaque)
@@ -24,6 +24,9 @@ static void on_throttle(rd_kafka_t *client, const char *broker, int32_t broker_i
         return; /* it had to wait until now */
     }
     exceeded_ms = now_ms;
+    if (writes) {
+        producer_exceeded_ms = now_ms;
+    }
     if (logged_ms[writes] > 0 && now_ms - logged_ms[writes] < LOG_EVERY_MS) {
         return;
     }
@@ -44,4 +47,9 @@ void client_quota_watch(rd_kafka_conf_t *conf)
 bool client_quota_is_exceeded(void)
 {
     return exceeded_ms > 0 && clock_monotonic_ms() - exceeded_ms < RECENT_MS;
+}
+
+int64_t client_quota_producer_exceeded_ms(void)
+{
+    return producer_exceeded_ms;
 }

@@ -8,11 +8,15 @@
 #include <librdkafka/rdkafka.h>
 
 #include <stdbool.h>
+#include <stdint.h>
 
 /* Clients made with `conf` tell when they have to wait. The log says it once an hour. */
 void client_quota_watch(rd_kafka_conf_t *conf);
 
 /* Some client has had to wait within the last half minute. Any thread. */
 bool client_quota_is_exceeded(void);
+
+/* CLOCK_MONOTONIC: when a producer last had to wait; 0 = never. Any thread. */
+int64_t client_quota_producer_exceeded_ms(void);
 
 #endif

@@ -338,11 +338,9 @@ bool survey_take_cluster(const struct survey *survey, enum side side, struct err
 
 void survey_settle(const struct survey *survey)
 {
-    int64_t set_ms = survey->config->recovery_settle_ms;
-    int64_t usual_ms = topic_metadata_is_replicated(survey->metadata.known[SIDE_OUTPUTS])
-                           ? SETTLE_REPLICATED_MS
-                           : SETTLE_MS;
-    int64_t wait_ms = set_ms >= 0 ? set_ms : usual_ms;
+    int64_t wait_ms = recovery_settle_ms(
+        survey->config, topic_metadata_is_replicated(survey->metadata.known[SIDE_OUTPUTS]),
+        survey->ledger, CLOCK_SYSTEM.wall_ms(NULL));
     struct timespec nap = {.tv_sec = wait_ms / 1000, .tv_nsec = wait_ms % 1000 * 1000000};
 
     nanosleep(&nap, NULL);

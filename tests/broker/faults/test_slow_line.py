@@ -1,6 +1,7 @@
 """Outputs behind a slow line or a quota: the job hands over what arrives in time, and says why it is slow."""
 
 import re
+import threading
 import time
 
 import pytest
@@ -8,6 +9,7 @@ import pytest
 from job import MODES
 from job_status import LISTEN, await_told
 from orders import OrdersJob
+from proxy import Api, delay
 from service import wait_until
 from slow import slow_line
 
@@ -76,3 +78,29 @@ def test_a_quota_is_named_once_and_the_copy_goes_on(new_job, topics):
     assert len(re.findall("because it writes more than a quota allows", log)) == 1, log
     assert f"--bootstrap-server {topics.bootstrap} --describe --entity-type clients" in log, log
     assert "raise is producer_byte_rate" in log and "replacing the producer" not in log, log
+
+
+def test_after_a_quota_a_recovery_waits_longer_for_the_last_request(new_job, peer, proxied):
+    """R3, the settle wait. The quota is real; the proxy decides how late the request comes."""
+    kafka, proxy = proxied
+    job = new_job(at=peer.at(kafka.bootstrap), inputs={"in": 1}, outputs={"out": 1},
+                  settings={"bootstrap.servers": kafka.proxied_bootstrap, "request.timeout.ms": 10_000})
+    job.topics("quota", client=job.name, quota="producer_byte_rate", rate=10_000)
+    job.service.start()
+    fed = 0
+    while not job.service.rows("SELECT 1 FROM events WHERE text LIKE '%throttled%'"):
+        assert fed < 1000, job.service.log_tail()
+        fed += job.feed(20, first=fed, size=1000, style="plain")["sent"]
+        job.await_relayed(fed)
+    job.topics("quota", client=job.name, quota="producer_byte_rate", rate=10**9)
+    gate = threading.Event()
+    late = proxy.add(delay(gate=gate), api=Api.PRODUCE, client=job.name)
+    job.feed(1, first=fed)
+    late.await_hits()
+    job.service.kill()
+    job.service.start("--until-end")
+    time.sleep(3)
+    gate.set()
+    assert job.service.wait() == 0, job.service.log_tail()
+    job.assert_exactly_once(fed + 1)
+    assert "1 of at most 1 records were delivered" in job.service.log()
