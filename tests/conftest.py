@@ -41,7 +41,7 @@ collect_ignore = [] if FULL else [f"{name}.py" for name in (
     "broker/limits/test_footprint", "broker/limits/test_memory", "broker/limits/test_rate_rules",
     "broker/limits/test_requests", "broker/limits/test_slow_sink", "broker/operation/test_kubernetes_api",
     "broker/operation/test_package", "broker/tables/test_extensions", "broker/topics/test_many_topics",
-    "broker/operation/test_archive", "crash/test_sharing_storm")]
+    "broker/operation/test_archive", "crash/test_far_cluster", "crash/test_sharing_storm")]
 
 
 @pytest.fixture(scope="session")
