@@ -23,7 +23,6 @@ enum {
     PARTITIONS_A_MS = 20, /* a question about so many may take a millisecond longer */
     ENDS_AGE_MS = 200,
     STILL_AGE_MS = 5000,
-    AHEAD_WAIT_MS = 50,
     CROWD = 2000,
     CROWD_AGE_MS_MAX = 10000,
 };
@@ -238,8 +237,8 @@ void plan_ends_ask(struct planner *planner)
     struct ends *ahead = &planner->ahead;
     int64_t now_ms = clock_now_ms(&planner->runtime->clock);
 
-    if (planner->tick.interval_ms > 0 || planner->question != NULL ||
-        planner->topics->inputs.count > LIST_OFFSETS_AT_ONCE || ends_will_do(planner, now_ms)) {
+    if (planner->question != NULL || planner->topics->inputs.count > LIST_OFFSETS_AT_ONCE ||
+        ends_will_do(planner, now_ms)) {
         return;
     }
     topics_inputs_ask_ids(planner->topics);
@@ -260,7 +259,7 @@ static void ahead_forget(struct planner *planner)
  * learns what is wrong. */
 static bool ahead_is_answered(struct planner *planner)
 {
-    int64_t until_ms = clock_monotonic_ms() + AHEAD_WAIT_MS;
+    int64_t until_ms = clock_monotonic_ms() + ENDS_AGE_MS;
     bool done = false;
     struct err trouble;
 

@@ -8,8 +8,8 @@
 /* Which offset is an end, by isolation.level. */
 enum offset_kind plan_ends_kind(const struct planner *planner);
 
-/* Interval 0: the batch under way has been sent. While its last acknowledgements come, brokers are
- * asked already for the ends that the next plan needs, unless these are known. */
+/* Asks for the ends that the next plan needs, unless these are known or asked for, and doesn't
+ * wait. A plan that comes 200 ms later asks again. */
 void plan_ends_ask(struct planner *planner);
 
 /* Sets planner->ends, or finds that what stands there will do; asks for the topics' ids too. Waits
