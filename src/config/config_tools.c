@@ -14,18 +14,10 @@
 /* These say which job is meant, so another shell's environment must not decide them. */
 static bool names_the_job(const char *name)
 {
-    static const char *const NAMES[] = {"job.name",
-                                        "ledger.path",
-                                        "group.id",
-                                        "transactional.id",
-                                        "input.topics",
-                                        "output.topic",
-                                        "output.table",
-                                        "output.table.match",
-                                        "error.topic",
-                                        "pipeline.sql",
-                                        "bootstrap.servers",
-                                        "output.bootstrap.servers"};
+    static const char *const NAMES[] = {
+        "job.name",     "ledger.path",  "group.id",          "transactional.id",
+        "input.topics", "output.topic", "output.table",      "output.table.match",
+        "error.topic",  "pipeline.sql", "bootstrap.servers", "output.bootstrap.servers"};
 
     for (size_t i = 0; i < sizeof(NAMES) / sizeof(NAMES[0]); i++) {
         if (strcmp(NAMES[i], name) == 0) {
