@@ -205,7 +205,8 @@ def test_a_copy_that_runs_beside_its_original_is_noticed(new_job, tmp_path):
             time.sleep(0.2)
         ended = copy if not copy.running() else job.service
         assert ended.wait() == 77, ended.log_tail()
-        assert "copy of this ledger" in ended.log(), ended.log_tail()
+        # A job is ready before it has read the mark. By then the other one may have settled a batch.
+        assert "copy of this ledger" in ended.log() or "the ledger is stale" in ended.log(), ended.log_tail()
     finally:
         copy.close()
 
