@@ -301,7 +301,7 @@ static char event_op(yyjson_val *value)
     yyjson_val *op;
 
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
-        if (!change_is_envelope_name(yyjson_get_str(name), yyjson_get_len(name))) {
+        if (!change_is_envelope_name(unsafe_yyjson_get_str(name), yyjson_get_len(name))) {
             return 0;
         }
     }
