@@ -20,10 +20,12 @@ from full import FULL       # noqa: E402
 from job import Job         # noqa: E402
 from kafka import SHORT_LIVED, Kafka, jvm_options      # noqa: E402
 from members import Members  # noqa: E402
+from mysql import MariaDB, MySQL    # noqa: E402
 from orders import OrdersJob  # noqa: E402
 from peer import Peer       # noqa: E402
 from postgres import Postgres  # noqa: E402
 from proxy import Proxy     # noqa: E402
+from secured import Authority   # noqa: E402
 from service import Service  # noqa: E402
 from sql_case import Case   # noqa: E402
 
@@ -160,10 +162,23 @@ def source(logical_postgres, name):
     return logical_postgres.create(name)
 
 
+@pytest.fixture(scope="module", params=[MariaDB, MySQL] if FULL else [MariaDB])
+def mysql(request, tmp_path_factory):
+    """MariaDB, and in the full size also MySQL 8. It offers TLS: a client trusts mysql.authority.path("ca.crt")."""
+    with request.param(authority=Authority(tmp_path_factory.mktemp("mysql") / "certificates")) as running:
+        yield running
+
+
+@pytest.fixture
+def mysql_source(mysql, name):
+    """An empty database there."""
+    return mysql.create(name)
+
+
 @pytest.fixture(scope="module")
 def connect(topics):
     """Kafka Connect with Debezium. It is large, so it ends with the tests of one file."""
-    with Connect(topics, ["postgres", "mariadb", "avro"] if FULL else ["postgres"]) as running:
+    with Connect(topics, ["postgres", "mariadb", "mysql", "avro"] if FULL else ["postgres", "mariadb"]) as running:
         yield running
 
 

@@ -30,8 +30,8 @@ QUIET_S = 0.5
 MARK = "debezium_mark"  # a table in each source. It tells how far Debezium has come.
 
 # The target of tools/setup that fetches each profile of debezium-pom.xml.
-TARGETS = {"worker": "test", "postgres": "test", "registry": "test", "mariadb": "full", "avro": "full",
-           "mysql": "record", "jdbc": "test"}
+TARGETS = {"worker": "test", "postgres": "test", "registry": "test", "mariadb": "test", "avro": "full",
+           "mysql": "full", "jdbc": "test"}
 
 JSON_CONVERTER = "org.apache.kafka.connect.json.JsonConverter"
 AVRO_CONVERTER = "io.apicurio.registry.utils.converter.AvroConverter"

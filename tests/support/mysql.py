@@ -4,6 +4,10 @@
         shop = server.create("shop")        # a database
         shop.run("CREATE TABLE t (id int)")
         shop.texts()                        # {"shop.t": [{column: text or None}]}
+        shop.add_user("reader", "secret")   # with SELECT on shop.*
+        shop.url("reader", "secret")        # mysql://…/shop?ssl-mode=DISABLED
+
+    MariaDB("--read-only", authority=Authority(folder))     # more options; TLS with a certificate for 127.0.0.1
 
 Its root logs in without a password. It takes zero dates, and its time zone is UTC.
 """
@@ -15,6 +19,7 @@ import shutil
 import subprocess
 import tempfile
 import time
+import urllib.parse
 import zlib
 
 from kafka import cache_dir, die_with_parent, free_ports
@@ -32,6 +37,16 @@ class Database:
                              timeout=300)
         assert ran.returncode == 0, ran.stderr
         return ran.stdout
+
+    def add_user(self, user, password, privileges="SELECT"):
+        """privileges: on all tables of this database, or None."""
+        self.run(f"CREATE USER '{user}' IDENTIFIED BY '{password}'")
+        if privileges:
+            self.run(f"GRANT {privileges} ON `{self.name}`.* TO '{user}'")
+
+    def url(self, user="root", password=None, query="ssl-mode=DISABLED"):
+        login = f"{user}:{urllib.parse.quote(password, safe='')}" if password else user
+        return f"mysql://{login}@127.0.0.1:{self.server.port}/{self.name}{'?' if query else ''}{query}"
 
     def texts(self):
         """{"SCHEMA.TABLE": [{column: text or None}]} of all tables. Bytes are hexadecimal."""
@@ -57,7 +72,8 @@ class Database:
 class Server:
     """Its subclass gives the programs."""
 
-    def __init__(self):
+    def __init__(self, *options, authority=None):
+        """options: more of the server's, which win over ours. authority: of secured.py; it issues "mysql.crt"."""
         for program in (self.SERVER, self.CLIENT):
             if not pathlib.Path(program).exists():
                 raise RuntimeError(f"no {program}: run tools/setup {self.SETUP_TARGET}")
@@ -66,7 +82,13 @@ class Server:
         self.port, = free_ports(1)
         self.process = None
         self.admin = Database(self, "mysql")
-        self.options = ["--no-defaults", f"--datadir={self.dir / 'data'}", f"--user={getpass.getuser()}"]
+        self.options = ["--no-defaults", f"--datadir={self.dir / 'data'}", f"--user={getpass.getuser()}",
+                        "--innodb-flush-log-at-trx-commit=0", *self.SMALL_FILES]
+        self.authority, self.more_options = authority, list(options)
+        if authority:
+            authority.issue("mysql", "127.0.0.1")
+            self.more_options[:0] = [f"--ssl-ca={authority.path('ca.crt')}", f"--ssl-key={authority.path('mysql.key')}",
+                                     f"--ssl-cert={authority.path('mysql.crt')}"]
 
     def client(self):
         return [self.CLIENT, "--no-defaults", "--host=127.0.0.1", f"--port={self.port}", "--user=root", "--batch",
@@ -78,7 +100,7 @@ class Server:
             self.process = subprocess.Popen(
                 [self.SERVER, *self.options, "--bind-address=127.0.0.1", f"--port={self.port}",
                  f"--socket={self.dir / 'socket'}", "--server-id=1", "--log-bin=log", "--default-time-zone=+00:00",
-                 "--character-set-server=utf8mb4", "--sql-mode=STRICT_ALL_TABLES", *self.OPTIONS],
+                 "--character-set-server=utf8mb4", "--sql-mode=STRICT_ALL_TABLES", *self.OPTIONS, *self.more_options],
                 stdout=log, stderr=log, cwd=self.dir, preexec_fn=die_with_parent)
         deadline = time.monotonic() + READY_S_MAX
         while subprocess.run(self.client(), input=b"", capture_output=True, timeout=READY_S_MAX).returncode:
@@ -97,9 +119,10 @@ class Server:
 
 
 class MariaDB(Server):
-    SERVER, CLIENT, SETUP_TARGET = "/usr/sbin/mariadbd", "/usr/bin/mariadb", "full"
+    SERVER, CLIENT, SETUP_TARGET = "/usr/sbin/mariadbd", "/usr/bin/mariadb", "test"
     CONNECTOR = "io.debezium.connector.mariadb.MariaDbConnector"
     OPTIONS = ["--binlog-format=ROW"]
+    SMALL_FILES = ["--innodb-log-file-size=16M"]
 
     def initializer(self):
         return ["/usr/bin/mariadb-install-db", *self.options, "--auth-root-authentication-method=normal",
@@ -107,9 +130,15 @@ class MariaDB(Server):
 
 
 class MySQL(Server):
-    SERVER, CLIENT, SETUP_TARGET = cache_dir() / "mysql/bin/mysqld", cache_dir() / "mysql/bin/mysql", "record"
+    SERVER, CLIENT, SETUP_TARGET = cache_dir() / "mysql/bin/mysqld", cache_dir() / "mysql/bin/mysql", "full"
     CONNECTOR = "io.debezium.connector.mysql.MySqlConnector"
     OPTIONS = ["--loose-mysqlx=OFF"]    # it would listen on a fixed port
+    SMALL_FILES = ["--innodb-redo-log-capacity=32M"]
 
     def initializer(self):
         return [self.SERVER, *self.options, "--initialize-insecure"]
+
+
+class NewestMySQL(MySQL):
+    SERVER, CLIENT = cache_dir() / "newest-mysql/bin/mysqld", cache_dir() / "newest-mysql/bin/mysql"
+    SETUP_TARGET = "record"
