@@ -162,6 +162,14 @@ if(NOT ONCESINK_SANITIZE)
   endif()
 endif()
 
+# Only its headers, like libpq.
+pkg_check_modules(MARIADB QUIET libmariadb)
+if(MARIADB_FOUND)
+  summarize(libmariadb ${MARIADB_VERSION})
+else()
+  lacks_optional(libmariadb "compare can't read MySQL" libmariadb-dev mariadb-connector-c-devel)
+endif()
+
 find_program(LOWDOWN lowdown)
 if(LOWDOWN)
   summarize(lowdown ${LOWDOWN})

@@ -21,7 +21,7 @@ static const char *const CA_FILES[] = {
 
 void archive_init(void)
 {
-    char *program;
+    char *folder;
 
     if (!ONCESINK_ARCHIVE) {
         return;
@@ -33,18 +33,25 @@ void archive_init(void)
         }
     }
     /* Not by SASL_PATH: the host's programs that we start would load our plug-ins. */
-    program = realpath("/proc/self/exe", NULL);
-    if (program != NULL && getenv("SASL_PATH") == NULL) {
-        char *folder = mem_print("%s/../lib/oncesink/sasl2", dirname(program));
-
+    folder = archive_folder("sasl2");
+    if (folder != NULL && getenv("SASL_PATH") == NULL) {
         (void)sasl_set_path(SASL_PATH_TYPE_PLUGIN, folder);
-        free(folder);
     }
-    free(program);
+    free(folder);
 }
 
 bool archive_ca_file(const char **path_out)
 {
     *path_out = getenv("SSL_CERT_FILE");
     return ONCESINK_ARCHIVE;
+}
+
+char *archive_folder(const char *name)
+{
+    char *program = ONCESINK_ARCHIVE ? realpath("/proc/self/exe", NULL) : NULL;
+    char *folder =
+        program == NULL ? NULL : mem_print("%s/../lib/oncesink/%s", dirname(program), name);
+
+    free(program);
+    return folder;
 }

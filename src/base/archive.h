@@ -14,4 +14,8 @@ void archive_init(void);
  * False: this isn't the archive. Any thread, also in a child of the process that called init. */
 bool archive_ca_file(const char **path_out);
 
+/* The archive's folder of a library's plug-ins, which the caller frees; NULL = this isn't the
+ * archive. */
+char *archive_folder(const char *name);
+
 #endif
