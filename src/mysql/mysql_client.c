@@ -115,6 +115,8 @@ int64_t mysql_client_number(const struct mysql_client *client, int row, int colu
 enum {
     SILENCE_SECONDS_MAX = 30,   /* of the server, at the log-in and later */
     SMALL_BYTES_MAX = 64 << 10, /* of a warning, or of a row's packet without its values */
+    /* libmariadb reports a row above its limit as a lost connection, with this in net.error. */
+    NET_PACKET_REFUSED = 1,
     /* Errors that only MySQL has. */
     MYSQL_QUERY_TIMEOUT = 3024,
     MYSQL_SESSION_KILLED = 3169,
@@ -255,8 +257,10 @@ static bool mysql_client_fetch(struct mysql_client *client, const char *sql, siz
     }
     code = fits ? (int)lib.mysql_errno(connection) : CR_NET_PACKET_TOO_LARGE;
     lib.mysql_free_result(result);
-    if (code == CR_NET_PACKET_TOO_LARGE) {
-        return mysql_client_fail(client, "error", code, "the rows are too large to read", err);
+    if (code == CR_NET_PACKET_TOO_LARGE ||
+        (code == CR_SERVER_LOST && connection->net.error == NET_PACKET_REFUSED)) {
+        return mysql_client_fail(client, "error", CR_NET_PACKET_TOO_LARGE,
+                                 "the rows are too large to read", err);
     }
     return code == 0 || mysql_client_fail(client, "error", code, lib.mysql_error(connection), err);
 }

@@ -24,7 +24,7 @@ configure() { cmake -S "$root" -B "$PWD/build" -G Ninja "$@"; }
 @test "the system's libraries are enough, and the summary tells what that costs" {
     run configure -DJEMALLOC=OFF -DLOWDOWN=OFF
     [ "$status" -eq 0 ]
-    [[ $output == *"It is unpatched"*jemalloc-devel*"no man pages"*libcmocka-dev* ]]
+    [[ $output == *"It is unpatched"*jemalloc-devel*"can't read MySQL"*"no man pages"*libcmocka-dev* ]]
     system_has cmocka 1.1
     configure
     ctest --test-dir build -N | grep -c unit/test_tick
