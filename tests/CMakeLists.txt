@@ -92,6 +92,9 @@ add_cmocka_tests(unit 600)
 add_cmocka_tests(ledger 900 unit/support_batch.c)
 add_cmocka_tests(flow 600)
 set_tests_properties(ledger/test_ledger_fault PROPERTIES COST 100) # the longest begins first
+if(ONCESINK_SANITIZE)
+  target_compile_definitions(ledger_test_ledger_fault PRIVATE SANITIZED)
+endif()
 target_link_libraries(unit_test_simulate PRIVATE simulate)
 target_link_libraries(flow_test_demo_reader PRIVATE demo_reader)
 target_link_options(flow_test_client_end PRIVATE
