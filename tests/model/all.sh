@@ -23,6 +23,7 @@ fi
 leave_out='^$'
 if [ "$1" = --short ]; then
     leave_out=' # long # '
+    export PANCC=tcc # gcc would take longer to compile these cases than to search them
     shift
 fi
 models=$(echo "${*:-[a-z_]*}" | tr ' ' '|')
