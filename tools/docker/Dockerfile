@@ -13,7 +13,7 @@ RUN cmake --preset release && cmake --build --preset release --target package
 
 FROM debian:12-slim
 COPY --from=build /oncesink/build/release/oncesink_*.deb /tmp/
-# The package recommends sqlite3, and the libraries for PostgreSQL, HTTP and OAuth.
+# The package recommends sqlite3, and the libraries for PostgreSQL, MySQL, HTTP and OAuth.
 RUN apt-get update && apt-get install -y --install-recommends /tmp/oncesink_*.deb ca-certificates && rm -r /tmp/oncesink_*.deb /var/lib/apt/lists/*
 RUN install -d -o oncesink -g oncesink /var/lib/oncesink
 USER oncesink
