@@ -118,11 +118,12 @@ static void comparison_add(struct comparison *comparison, const struct column *s
     struct column_pair pair = {.copy = table_def_column(def, name, strlen(name), 0),
                                .source = source,
                                .field = field == NULL ? FIELD_ANY : field->kind,
-                               .encodings_differ = facts->encodings_differ};
+                               .encodings_differ = facts->encodings_differ,
+                               .is_mysql = facts->is_mysql};
 
     if (why == NULL && pair.copy == NULL) {
         why = "not in the copy";
-        if (field != NULL) {
+        if (field != NULL && form_knows_type(&pair)) {
             char *quoted = strbuf_quote(name, '"');
 
             strbuf_add(&comparison->advice, "ALTER TABLE %s ADD %s %s;\n", def->root_name, quoted,
@@ -225,6 +226,7 @@ static void comparison_choose_key(struct comparison *comparison)
     if (keys[IN_COPY] == NULL || keys[IN_SOURCE] == NULL) {
         return;
     }
+    comparison->source_key = keys[IN_SOURCE];
     for (enum table_side side = 0; side < TABLE_SIDES; side++) {
         for (size_t i = 0; i < keys[side]->count; i++) {
             size_t at = comparison_find(comparison, side, keys[side]->columns[i]);

@@ -21,6 +21,10 @@ struct relation {
     bool cascades_updates; /* … or a changed column that isn't in the primary key */
     bool has_row_filter;   /* in a publication that Debezium may read */
     char *unfiltered_in;   /* if so, the publications without one, as ",a,b," */
+
+    /* MySQL's only. */
+    bool is_denied; /* the user may not read all of it. It needn't exist */
+    char *cascades; /* its foreign keys that change its rows, with "; " between; NULL = none */
 };
 
 /* What a comparison is made from. All is borrowed, and must outlive the comparison. */
@@ -35,13 +39,15 @@ struct comparison_facts {
     bool has_unknown_exclusion; /* one of it is in neither database */
     bool has_borrowed_fields;   /* only another partition's events have shown some of them */
     bool encodings_differ;      /* or they may */
+    bool is_mysql;              /* the source's definition is from mysql_table_define */
 };
 
 struct comparison {
     struct comparison_facts facts;
     struct compared_column *columns; /* those of the key first */
     size_t count;
-    size_t key_count; /* 0 = the rows are a multiset */
+    size_t key_count;                   /* 0 = the rows are a multiset */
+    const struct table_key *source_key; /* the index that finds the source's rows, or NULL */
     /* SQL: `t` is the row whose key has the forms in the text array `k.key`. NULL without a key. */
     char *matches[TABLE_SIDES];
     const struct column *deleted; /* the copy's column that flags a soft delete; NULL = none */

@@ -3,7 +3,9 @@
 
 #include "base/strbuf.h"
 #include "base/strlist.h"
+#include "config/config_address.h"
 #include "config/config_inputs.h"
+#include "mysql/mysql_client.h"
 #include "postgres/postgres_job.h"
 #include "postgres/postgres_offset.h"
 #include "postgres/postgres_table.h"
@@ -13,6 +15,7 @@
 static void diff_table_deinit(struct diff_table *table)
 {
     comparison_deinit(&table->comparison);
+    mysql_table_deinit(&table->mysql);
     if (table->defs[IN_COPY] != NULL) {
         field_map_free(table->defs[IN_COPY]->map);
     }
@@ -55,10 +58,11 @@ struct diff *diff_new(const struct config *config, const struct diff_options *op
     diff->config = config;
     diff->options = *options;
     diff->servers[IN_COPY] = postgres_new(config);
-    diff->servers[IN_SOURCE] = postgres_new_source(config);
-    for (enum table_side side = 0; side < TABLE_SIDES; side++) {
-        postgres_wait_with(diff->servers[side], (struct patience){.timeout_ms = DIFF_ANSWER_MS});
-    }
+    postgres_wait_with(diff->servers[IN_COPY], (struct patience){.timeout_ms = DIFF_ANSWER_MS});
+    diff->is_mysql =
+        config->source_database != NULL && config_address_is_mysql(config->source_database);
+    diff->kind = diff->is_mysql ? &DIFF_MYSQL : &DIFF_POSTGRES;
+    diff->kind->init(diff);
     return diff;
 }
 
@@ -68,6 +72,7 @@ void diff_free(struct diff *diff)
         diff_reset(diff);
         postgres_free(diff->servers[IN_COPY]);
         postgres_free(diff->servers[IN_SOURCE]);
+        mysql_client_free(diff->mysql);
         free(diff);
     }
 }
@@ -85,17 +90,18 @@ bool diff_wrap_error(enum table_side side, struct err *err)
 void diff_disconnect(struct diff *diff)
 {
     postgres_disconnect(diff->servers[IN_COPY]);
-    postgres_disconnect(diff->servers[IN_SOURCE]);
+    diff->kind->disconnect(diff);
 }
 
 enum table_side diff_side_at_limit(const struct diff *diff, const struct err *err)
 {
-    for (enum table_side side = 0; err->kind == ERR_TEMPORARY && side < TABLE_SIDES; side++) {
-        if (postgres_limit_met(diff->servers[side]) == POSTGRES_LIMIT_QUERY) {
-            return side;
-        }
+    if (err->kind != ERR_TEMPORARY) {
+        return TABLE_SIDES;
     }
-    return TABLE_SIDES;
+    if (postgres_limit_met(diff->servers[IN_COPY]) == POSTGRES_LIMIT_QUERY) {
+        return IN_COPY;
+    }
+    return diff->kind->is_at_limit(diff) ? IN_SOURCE : TABLE_SIDES;
 }
 
 bool diff_fail(struct diff *diff, enum table_side side, struct err *err)
@@ -106,22 +112,21 @@ bool diff_fail(struct diff *diff, enum table_side side, struct err *err)
 
 bool diff_reach(struct diff *diff, struct err *err)
 {
-    for (enum table_side side = 0; side < TABLE_SIDES; side++) {
-        if (!postgres_is_connected(diff->servers[side]) &&
-            !postgres_connect(diff->servers[side], err)) {
-            diff_disconnect(diff);
-            return err->kind != ERR_SETTINGS && /* that names its setting */
-                   err_wrap(err, "%s", side == IN_COPY ? "output.database" : "source.database");
-        }
+    struct postgres *copy = diff->servers[IN_COPY];
+    bool has_copy = postgres_is_connected(copy) || postgres_connect(copy, err);
+
+    if (has_copy && diff->kind->reach(diff, err)) {
+        return true;
     }
-    return true;
+    diff_disconnect(diff);
+    return err->kind != ERR_SETTINGS && /* that names its setting */
+           err_wrap(err, "%s", has_copy ? "source.database" : "output.database");
 }
 
 bool diff_ask_source(struct diff *diff, struct err *err)
 {
     return diff_reach(diff, err) &&
-           (server_facts_ask(diff->servers[IN_SOURCE], &diff->source, err) ||
-            diff_fail(diff, IN_SOURCE, err));
+           (diff->kind->ask_facts(diff, err) || diff_fail(diff, IN_SOURCE, err));
 }
 
 bool diff_ask_offsets(struct diff *diff, struct shared_offsets *offsets, struct err *err)
@@ -164,15 +169,16 @@ static void diff_table_init(struct diff_table *table, const struct diff *diff, c
 {
     const struct source_table *source_table = source_topics_find(&diff->source_topics, topic);
     bool is_named = source_table != NULL && source_table->table[0] != '\0';
-    char *schema = is_named ? mem_text(source_table->schema) : config_table_name("{schema}", topic);
+    char *schema = is_named ? mem_text(diff->kind->schema_of(diff, source_table))
+                            : config_table_name("{schema}", topic);
     char *name = is_named ? mem_text(source_table->table) : config_table_name("{table}", topic);
 
     *table = (struct diff_table){
         .topic = mem_text(topic),
         .name = mem_print("%s%s%s", schema, schema[0] == '\0' ? "" : ".", name),
         .sql_names = {mem_text(target->name),
-                      target_name_in_database(schema[0] == '\0' ? NULL : schema,
-                                              name[0] == '\0' ? topic : name)},
+                      diff->kind->sql_name(schema[0] == '\0' ? NULL : schema,
+                                           name[0] == '\0' ? topic : name)},
         .is_chosen = true,
         .source_table = source_table,
     };
@@ -195,7 +201,7 @@ struct diff_table *diff_add_table(struct diff *diff, const char *topic, const ch
         .topic = mem_text(topic),
         .name = mem_print("%s.%s", schema, name),
         .sql_names = {mem_text(targets_find(targets, topic)->name),
-                      target_name_in_database(schema, name)},
+                      diff->kind->sql_name(schema, name)},
     };
     targets_free(targets);
     return &diff->tables[diff->count++];
@@ -233,6 +239,13 @@ static void diff_list_topics(struct diff *diff)
     targets_free(targets);
 }
 
+static bool diff_ask_relations(struct diff *diff, enum table_side side, char *const *names,
+                               size_t count, struct relation *relations_out, struct err *err)
+{
+    return side == IN_COPY ? relations_ask(diff->servers[IN_COPY], names, count, relations_out, err)
+                           : diff->kind->ask_relations(diff, names, count, relations_out, err);
+}
+
 bool diff_list_relations(struct diff *diff, size_t first, struct err *err)
 {
     const size_t count = diff->count - first;
@@ -245,7 +258,7 @@ bool diff_list_relations(struct diff *diff, size_t first, struct err *err)
         for (size_t i = 0; i < count; i++) {
             names[i] = diff->tables[first + i].sql_names[side];
         }
-        ok = relations_ask(diff->servers[side], names, count, relations, err) ||
+        ok = diff_ask_relations(diff, side, names, count, relations, err) ||
              diff_fail(diff, side, err);
         for (size_t i = 0; i < count; i++) {
             diff->tables[first + i].relations[side] = relations[i];
@@ -256,9 +269,18 @@ bool diff_list_relations(struct diff *diff, size_t first, struct err *err)
     return ok;
 }
 
+bool diff_refuse_connector(const struct diff_table *table, const char *server, struct err *err)
+{
+    return err_set(
+        err, ERR_SETTINGS, 0,
+        "the events of '%s' are from %s, but source.database is in %s. Name the database "
+        "that Debezium reads, if that is in PostgreSQL, MySQL or MariaDB. Otherwise let "
+        "Debezium take a new snapshot: see oncesink-drift(7)",
+        table->topic, table->source_table->connector, server);
+}
+
 /* Decides what the catalogs and oncesink_source can tell. */
-static bool diff_table_check(const struct diff *diff, struct diff_table *table,
-                             bool is_one_database, struct err *err)
+static void diff_table_check(struct diff_table *table)
 {
     const struct relation *copy = &table->relations[IN_COPY];
     const struct relation *source = &table->relations[IN_SOURCE];
@@ -268,29 +290,8 @@ static bool diff_table_check(const struct diff *diff, struct diff_table *table,
     table->signature = mem_print("%s %s %s %s", copy->fingerprint, source->fingerprint, json,
                                  strbuf_text(&table->placement));
     free(json);
-    if (source_table != NULL && source_table->connector[0] != '\0' &&
-        strcmp(source_table->connector, "postgresql") != 0) {
-        return err_set(
-            err, ERR_SETTINGS, 0,
-            "the events of '%s' are from %s, and only a source in PostgreSQL can be read. "
-            "Let Debezium take a new snapshot instead: see oncesink-drift(7)",
-            table->topic, source_table->connector);
-    }
-    if (is_one_database && copy->id != 0 && copy->id == source->id) {
-        return err_set(
-            err, ERR_DECISION, 0,
-            "source.database leads to the copy itself or its standby, %s: name the database that "
-            "Debezium reads",
-            postgres_name(diff->servers[IN_SOURCE]));
-    }
-    if (!diff->options.takes_any_name && source_table != NULL && source_table->table[0] != '\0' &&
-        strcmp(source_table->db, diff->source.database) != 0) {
-        return err_set(err, ERR_DECISION, 0,
-                       "source.database is %s, but the events of '%s' are from the database %s",
-                       postgres_name(diff->servers[IN_SOURCE]), table->topic, source_table->db);
-    }
     if (table->not_compared != NULL) {
-        return true;
+        return;
     }
     if (source->id == 0) {
         table->not_compared = "the source has no such table";
@@ -299,7 +300,6 @@ static bool diff_table_check(const struct diff *diff, struct diff_table *table,
     } else if (!copy->is_table || !source->is_table) {
         table->not_compared = "a view or a foreign table has no xmin";
     }
-    return true;
 }
 
 /* With another mapping, repair might write a field that the job leaves out. */
@@ -341,15 +341,12 @@ bool diff_list(struct diff *diff, struct err *err)
     if (diff->options.is_for_repair && !diff_check_mapping(diff, err)) {
         return false;
     }
-    diff->uses_md5 = strcmp(copy.probe, diff->source.probe) != 0;
     diff_list_topics(diff);
-    if (!diff_list_relations(diff, 0, err) || !diff_list_partitions(diff, err)) {
+    if (!diff_list_relations(diff, 0, err) || !diff->kind->finish_list(diff, &copy, err)) {
         return false;
     }
     for (size_t i = 0; i < diff->count; i++) {
-        if (!diff_table_check(diff, &diff->tables[i], server_is_copy(&diff->source, &copy), err)) {
-            return false;
-        }
+        diff_table_check(&diff->tables[i]);
     }
     return true;
 }
@@ -365,22 +362,6 @@ struct side_scan diff_scan_of(const struct diff *diff, const struct diff_table *
                               .uses_md5 = diff->uses_md5};
 }
 
-static bool diff_describe_side(struct postgres *postgres, const char *name,
-                               struct table_def **def_out, struct err *err)
-{
-    struct postgres_tables tables = {0};
-    struct table_def *def = NULL;
-    bool ok = side_scan_begin(postgres, false, err) &&
-              postgres_tables_need(&tables, postgres, name, &def, err) &&
-              postgres_run(postgres, mem_text("COMMIT"), err);
-
-    if (ok) {
-        *def_out = table_def_new(def->text);
-    }
-    postgres_tables_deinit(&tables);
-    return ok;
-}
-
 bool diff_describe(struct diff *diff, struct diff_table *table, struct err *err)
 {
     struct comparison_facts facts = {.config = diff->config,
@@ -390,22 +371,18 @@ bool diff_describe(struct diff *diff, struct diff_table *table, struct err *err)
                                      .has_stray_exclusion = diff->has_stray_exclusion,
                                      .has_unknown_exclusion = diff->has_unknown_exclusion,
                                      .has_borrowed_fields = table->has_borrowed_fields,
-                                     .encodings_differ = diff->uses_md5};
+                                     .encodings_differ = diff->uses_md5,
+                                     .is_mysql = diff->is_mysql};
 
+    if (!diff_postgres_describe(diff, table, IN_COPY, err)) {
+        return diff_wrap_error(IN_COPY, err);
+    }
+    if (!diff->kind->describe(diff, table, err)) {
+        return diff_wrap_error(IN_SOURCE, err);
+    }
     for (enum table_side side = 0; side < TABLE_SIDES; side++) {
-        if (!diff_describe_side(diff->servers[side], table->sql_names[side], &table->defs[side],
-                                err)) {
-            return diff_wrap_error(side, err);
-        }
         facts.defs[side] = table->defs[side];
         facts.relations[side] = &table->relations[side];
-    }
-    if (diff->config->source_publication != NULL) {
-        struct relation *source = &table->relations[IN_SOURCE];
-        char *name = mem_print(",%s,", diff->config->source_publication);
-
-        source->has_row_filter &= strstr(source->unfiltered_in, name) == NULL;
-        free(name);
     }
     field_map_bind(field_map_new(diff->config, &DIALECT_POSTGRES, table->topic),
                    table->defs[IN_COPY]);
@@ -432,7 +409,7 @@ static bool diff_ask_again(struct diff *diff, const struct diff_table *table, en
 {
     struct relation now = {0};
 
-    if (!relations_ask(diff->servers[side], &table->sql_names[side], 1, &now, err)) {
+    if (!diff_ask_relations(diff, side, &table->sql_names[side], 1, &now, err)) {
         return diff_wrap_error(side, err);
     }
     *is_same_out = strcmp(now.fingerprint, table->relations[side].fingerprint) == 0;

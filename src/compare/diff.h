@@ -14,6 +14,7 @@
 #ifndef DIFF_H
 #define DIFF_H
 
+#include "compare/mysql_table.h"
 #include "compare/relation.h"
 #include "postgres/postgres_source.h"
 #include "protocol/shared_offsets.h"
@@ -33,7 +34,7 @@ struct candidate_list {
 struct diff_table {
     char *topic;
     char *name;                   /* in the source, as SCHEMA.TABLE without quotes */
-    char *sql_names[TABLE_SIDES]; /* as PostgreSQL reads them */
+    char *sql_names[TABLE_SIDES]; /* as each server reads them */
     char *signature;     /* changes with either table's definition, a rewrite, or source_table */
     int64_t new_records; /* that its topic got before the second look; the caller counts them */
     bool is_chosen;      /* true at first */
@@ -55,6 +56,7 @@ struct diff_table {
     int64_t filtered;     /* rows that weren't judged, since a row filter may leave them out */
     bool *columns_differ; /* for each compared column */
     struct strlist examples[DIFF_KINDS]; /* keys, as "(7,a)" */
+    struct known_losses losses;
 
     int64_t withheld[DIFF_KINDS]; /* rows that aren't safe to write; `err` tells why */
     int64_t written[DIFF_KINDS];
@@ -68,6 +70,7 @@ struct diff_table {
     bool has_unknown_topic;                  /* `topic` is only its own name */
     struct relation relations[TABLE_SIDES];
     struct table_def *defs[TABLE_SIDES];
+    struct mysql_table mysql; /* of a source in MySQL */
     struct candidate_list candidates;
     int64_t range_rows;                /* the rows in a range of the scan, on average; at least 1 */
     uint64_t xmin_hashes[TABLE_SIDES]; /* without a key: a hash of all rows and their xmin */
@@ -89,6 +92,7 @@ struct diff_options {
 struct diff {
     const struct config *config;
     struct diff_options options;
+    bool is_mysql;             /* the source is MySQL or MariaDB, which no repair can use */
     struct diff_table *tables; /* by topic */
     size_t count;
     struct server_facts source; /* as diff_ask_source has last found it */
@@ -99,7 +103,9 @@ struct diff {
     bool is_right_source; /* an event or the user has said so (V11, the right source) */
 
     /* Private. */
+    const struct diff_source *kind;
     struct postgres *servers[TABLE_SIDES];
+    struct mysql_client *mysql; /* in place of servers[IN_SOURCE] */
     struct source_topics source_topics;
     bool uses_md5;
     bool has_stray_exclusion, has_unknown_exclusion; /* as in struct comparison_facts */
@@ -111,7 +117,7 @@ struct diff *diff_new(const struct config *config, const struct diff_options *op
 void diff_free(struct diff *diff); /* accepts NULL */
 
 /* Connects, and lists a table for each topic that is in the settings now, or in oncesink_source.
- * ERR_SETTINGS: the events aren't PostgreSQL's. ERR_DECISION: the source is the copy itself. */
+ * ERR_SETTINGS: the events are from another kind of server. ERR_DECISION: from another database. */
 MUST_CHECK bool diff_list(struct diff *diff, struct err *err);
 
 /* Adds the names of the source's tables that aren't in the list. If the job may read such a
@@ -135,7 +141,7 @@ MUST_CHECK bool diff_ask_offsets(struct diff *diff, struct shared_offsets *offse
 
 /* Before the first look. Gives the entries that match no column, with commas between: those of
  * source.exclude.columns for IN_SOURCE, and of output.table.exclude for IN_COPY. The first may
- * forbid a repair (comparison_refusal). */
+ * forbid a repair (comparison_refusal). ERR_DECISION: it forbids reading MySQL. */
 MUST_CHECK bool diff_check_exclusions(struct diff *diff, struct buffer strays[TABLE_SIDES],
                                       struct err *err);
 

@@ -11,22 +11,12 @@
 #include "postgres/postgres_query.h"
 #include "table/field_map.h"
 
-#include "stray_exclusions_sql.h"
-
 #include <inttypes.h>
 #include <strings.h>
 
 static const char COPY_COLUMNS_SQL[] =
     "SELECT FROM pg_attribute JOIN (VALUES :columns) asked (id, name) ON attrelid = id::oid "
     "WHERE attnum > 0 AND lower(attname) = lower(name)";
-
-/* The columns whose name the entry ends with. */
-static const char SOURCE_COLUMNS_SQL[] =
-    "SELECT c.oid, nspname, relname, attname "
-    "FROM pg_attribute JOIN pg_class c ON c.oid = attrelid "
-    "JOIN pg_namespace n ON n.oid = relnamespace "
-    "WHERE relkind IN ('r', 'p') AND nspname !~ '^pg_' AND attnum > 0 "
-    "AND right(:entry, length(attname)) = attname";
 
 /* The field that the entry names in that table; NULL = none. The caller frees it. */
 typedef char *entry_reader(const struct diff *diff, const struct diff_table *table,
@@ -79,30 +69,29 @@ static char *source_entry_field(const struct diff *diff, const struct diff_table
     return NULL;
 }
 
+/* MySQL's values travel to the copy's server, so there even a comparison would show them. */
 static bool source_entries_check(struct diff *diff, struct buffer *strays, struct err *err)
 {
-    struct postgres *source = diff->servers[IN_SOURCE];
-    char *setting = postgres_quote_text(diff->config->source_excluded);
-    struct buffer given = {0};
-    bool ok;
+    struct strlist entries = {0};
+    bool ok = diff->kind->list_strays(diff, &entries, err) || diff_fail(diff, IN_SOURCE, err);
 
-    strbuf_add(&given, "%s, '{0", setting);
-    for (size_t i = 0; i < diff->count; i++) {
-        strbuf_add(&given, ",%" PRId64, diff->tables[i].relations[IN_SOURCE].id);
-    }
-    strbuf_add(&given, "}'");
-    ok = postgres_run(source, postgres_query(STRAY_EXCLUSIONS_SQL, ":given", given.at), err) ||
-         diff_fail(diff, IN_SOURCE, err);
-    buffer_deinit(&given);
-    free(setting);
-    for (int row = 0; ok && row < postgres_row_count(source); row++) {
-        const char *entry = postgres_text(source, row, 0);
+    for (size_t i = 0; ok && i < entries.count; i++) {
         bool is_found = false;
 
-        strbuf_list(strays, ", ", "%s", entry);
-        ok = entry_find_in_copy(diff, entry, source_entry_field, &is_found, err);
+        ok = entry_find_in_copy(diff, entries.items[i], source_entry_field, &is_found, err);
+        if (ok && !is_found && diff->is_mysql) {
+            ok = err_set(
+                err, ERR_DECISION, 0,
+                "in source.exclude.columns, %s matches no column of the copy, and none that "
+                "the source's user may see. No row was read. Correct that entry "
+                "(DATABASE.TABLE.COLUMN), or remove it if its column is gone",
+                entries.items[i]);
+        } else {
+            strbuf_list(strays, ", ", "%s", entries.items[i]);
+        }
         diff->has_unknown_exclusion |= !is_found;
     }
+    strlist_deinit(&entries);
     diff->has_stray_exclusion = strays->size > 0;
     return ok;
 }
@@ -137,31 +126,32 @@ static bool mapping_entry_is_in_events(const struct diff *diff, const char *entr
     return is_found;
 }
 
+struct mapping_search {
+    const struct diff *diff;
+    const char *entry;
+    bool is_found;
+};
+
 /* Tables without a topic count, too: the root of partitions, or one that has had no row yet. */
-static bool mapping_entry_find_in_source(struct diff *diff, const char *entry, bool *is_found_out,
-                                         struct err *err)
+static void mapping_search_take(void *arg, const struct source_column *column)
 {
-    struct postgres *source = diff->servers[IN_SOURCE];
-    char *quoted = postgres_quote_text(entry);
-    bool ok = postgres_run(source, postgres_query(SOURCE_COLUMNS_SQL, ":entry", quoted), err);
+    struct mapping_search *search = arg;
+    const struct diff *diff = search->diff;
+    struct mapping_scope scope = {.config = diff->config};
+    char *guess;
 
-    free(quoted);
-    *is_found_out = false;
-    for (int row = 0; ok && !*is_found_out && row < postgres_row_count(source); row++) {
-        int64_t id = strtoll(postgres_text(source, row, 0), NULL, 10);
-        char *guess =
-            diff_topic_of(diff, postgres_text(source, row, 1), postgres_text(source, row, 2));
-        const char *topic = guess != NULL ? guess : postgres_text(source, row, 2);
-
-        for (size_t i = 0; i < diff->count; i++) {
-            topic = diff->tables[i].relations[IN_SOURCE].id == id ? diff->tables[i].topic : topic;
-        }
-        *is_found_out =
-            mapping_lists(&(struct mapping_scope){.config = diff->config, .topic = topic}, entry,
-                          postgres_text(source, row, 3));
-        free(guess);
+    if (search->is_found || strstr(search->entry, column->name) == NULL) {
+        return;
     }
-    return ok || diff_fail(diff, IN_SOURCE, err);
+    guess = diff_topic_of(diff, column->schema, column->table);
+    scope.topic = guess != NULL ? guess : column->table;
+    for (size_t i = 0; i < diff->count; i++) {
+        if (diff->tables[i].relations[IN_SOURCE].id == column->table_id) {
+            scope.topic = diff->tables[i].topic;
+        }
+    }
+    search->is_found = mapping_lists(&scope, search->entry, column->name);
+    free(guess);
 }
 
 static bool mapping_entries_check(struct diff *diff, struct buffer *strays, struct err *err)
@@ -171,12 +161,15 @@ static bool mapping_entries_check(struct diff *diff, struct buffer *strays, stru
 
     for (size_t i = 0; ok && i < entries.count; i++) {
         const char *entry = entries.items[i];
-        bool is_found = mapping_entry_is_in_events(diff, entry);
+        struct mapping_search search = {
+            .diff = diff, .entry = entry, .is_found = mapping_entry_is_in_events(diff, entry)};
 
-        ok = is_found || mapping_entry_find_in_source(diff, entry, &is_found, err);
-        ok = ok &&
-             (is_found || entry_find_in_copy(diff, entry, mapping_entry_field, &is_found, err));
-        if (ok && !is_found) {
+        ok = search.is_found ||
+             diff->kind->list_columns(diff, entry, mapping_search_take, &search, err) ||
+             diff_fail(diff, IN_SOURCE, err);
+        ok = ok && (search.is_found ||
+                    entry_find_in_copy(diff, entry, mapping_entry_field, &search.is_found, err));
+        if (ok && !search.is_found) {
             strbuf_list(strays, ", ", "%s", entry);
         }
     }

@@ -1,6 +1,7 @@
 /* What the files behind diff.h share:
  *
  *     diff.c              the servers, and the list of tables
+ *     diff_source.h       what differs between PostgreSQL and MySQL as the source
  *     diff_others.c       the source's tables that have no topic
  *     diff_partitions.c   partitions that only one side has
  *     diff_exclusions.c   entries of the settings that exclude no column
@@ -14,8 +15,7 @@
 #ifndef DIFF_INTERNAL_H
 #define DIFF_INTERNAL_H
 
-#include "compare/diff.h"
-#include "compare/side_scan.h"
+#include "compare/diff_source.h"
 
 /* A row that may differ. */
 struct candidate {
@@ -58,6 +58,9 @@ void diff_keep_chosen(struct diff *diff, size_t first);
 /* Sets `relations` of the tables from that index on. */
 MUST_CHECK bool diff_list_relations(struct diff *diff, size_t first, struct err *err);
 
+/* The table's events aren't from the `server` that source.database is. Returns false. */
+bool diff_refuse_connector(const struct diff_table *table, const char *server, struct err *err);
+
 /* Connects to both servers, unless that is done. */
 MUST_CHECK bool diff_reach(struct diff *diff, struct err *err);
 
@@ -84,7 +87,8 @@ bool diff_fail(struct diff *diff, enum table_side side, struct err *err);
 /* Ends both connections, and so all transactions and locks. */
 void diff_disconnect(struct diff *diff);
 
-/* The table is given up for the reason in its `err`. Fails if the run can't go on either. */
+/* The table is given up for the reason in its `err` or `not_compared`. Fails if the run can't go on
+ * either. */
 MUST_CHECK bool diff_give_up(struct diff *diff, struct diff_table *table, struct err *err);
 
 /* ---- diff_partitions.c ---- */
@@ -110,8 +114,8 @@ MUST_CHECK bool diff_scan(struct diff *diff, struct diff_table *table, FILE *fil
                           struct candidate_list *list, struct err *err);
 
 /* Of a table without a key: *is_same_out: no row has changed on either side since diff_scan. */
-MUST_CHECK bool diff_scan_again(struct diff *diff, const struct diff_table *table,
-                                bool *is_same_out, struct err *err);
+MUST_CHECK bool diff_scan_again(struct diff *diff, struct diff_table *table, bool *is_same_out,
+                                struct err *err);
 
 /* ---- diff_lookup.c ---- */
 

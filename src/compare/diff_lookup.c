@@ -114,18 +114,10 @@ void lookup_columns(const struct lookup *lookup, size_t index, char *differs, si
 static bool lookup_read_both(struct lookup *lookup, struct diff *diff,
                              const struct diff_table *table, struct err *err)
 {
-    for (enum table_side side = 0; side < TABLE_SIDES; side++) {
-        const struct side_scan scan = diff_scan_of(diff, table, side);
-
-        if (side == IN_SOURCE && !diff->options.await_replay(diff->options.arg, err)) {
-            return false;
-        }
-        if (!side_scan_begin(scan.postgres, false, err) || !lookup_read(lookup, &scan, 0, err) ||
-            !postgres_run(scan.postgres, mem_text("COMMIT"), err)) {
-            return diff_wrap_error(side, err);
-        }
-    }
-    return true;
+    return (diff_postgres_look_up(diff, table, IN_COPY, lookup, err) ||
+            diff_wrap_error(IN_COPY, err)) &&
+           diff->options.await_replay(diff->options.arg, err) &&
+           (diff->kind->look_up(diff, table, lookup, err) || diff_wrap_error(IN_SOURCE, err));
 }
 
 /* Loads and reads the next candidates of the `left` in the file, and at most *size. A timeout

@@ -6,7 +6,6 @@
 #include "config/config_inputs.h"
 
 #include <ctype.h>
-#include <inttypes.h>
 
 /* Debezium writes _ for each UTF-16 unit that a topic's name can't have. The caller frees it. */
 static char *topic_spelling(const char *name)
@@ -76,7 +75,6 @@ char *diff_topic_of(const struct diff *diff, const char *schema, const char *tab
 static bool table_ask_rows(struct diff *diff, const struct diff_table *table, enum table_side side,
                            bool *has_rows_out, struct err *err)
 {
-    struct postgres *postgres = diff->servers[side];
     const struct relation *relation = &table->relations[side];
     struct err unread;
 
@@ -84,12 +82,8 @@ static bool table_ask_rows(struct diff *diff, const struct diff_table *table, en
     if (relation->id == 0) {
         return true;
     }
-    if (side_scan_begin(postgres, false, &unread) &&
-        postgres_run(postgres,
-                     mem_print("SELECT EXISTS (SELECT FROM %s%s); COMMIT",
-                               relation->is_partitioned ? "" : "ONLY ", table->sql_names[side]),
-                     &unread)) {
-        *has_rows_out = postgres_is_true(postgres, 0, 0);
+    if (side == IN_COPY ? diff_postgres_has_rows(diff, table, IN_COPY, has_rows_out, &unread)
+                        : diff->kind->has_rows(diff, table, has_rows_out, &unread)) {
         return true;
     }
     diff_disconnect(diff);
@@ -150,15 +144,9 @@ bool diff_list_others(struct diff *diff, struct strlist *names, struct err *err)
 {
     struct other_tables others = {.ordinary = names};
     const size_t first = diff->count;
-    struct buffer ids = {0};
-    bool ok;
+    bool ok = diff_reach(diff, err) &&
+              (diff->kind->list_others(diff, &others, err) || diff_fail(diff, IN_SOURCE, err));
 
-    for (size_t i = 0; i < diff->count; i++) {
-        strbuf_list(&ids, ",", "%" PRId64, diff->tables[i].relations[IN_SOURCE].id);
-    }
-    ok = diff_reach(diff, err) &&
-         (relations_list_others(diff->servers[IN_SOURCE], strbuf_text(&ids), &others, err) ||
-          diff_fail(diff, IN_SOURCE, err));
     for (size_t i = 0; ok && i < others.names.count; i++) {
         diff_add_other(diff, others.schemas.items[i], others.names.items[i]);
     }
@@ -167,8 +155,6 @@ bool diff_list_others(struct diff *diff, struct strlist *names, struct err *err)
         ok = diff_choose_other(diff, &diff->tables[i], err);
     }
     diff_keep_chosen(diff, first);
-    strlist_deinit(&others.schemas);
-    strlist_deinit(&others.names);
-    buffer_deinit(&ids);
+    other_tables_deinit(&others);
     return ok;
 }

@@ -11,7 +11,10 @@
  * second look is the same scan again: the table is judged only if no row has changed.
  *
  * An open transaction would hold up the source's migrations. So the source's never waits for the
- * copy. A range that meets a timeout is split, and read again. */
+ * copy. A range that meets a timeout is split, and read again.
+ *
+ * A source that can't hash its rows (`read_rows` in diff_source.h) is read only once. The first step
+ * saves hash and key of each of its rows in a file, and the second step reads that file. */
 #include "compare/diff_internal.h"
 
 enum {
@@ -36,8 +39,11 @@ struct bucket {
 
 struct scan {
     struct diff *diff;
-    const struct diff_table *table;
+    struct diff_table *table;
     struct side_scan sides[TABLE_SIDES];
+    enum table_side ranged_until; /* the sides before it are read by block ranges */
+    FILE *saved;                  /* the source's rows, if it isn't among them */
+    struct candidate_list saved_keys;
     bool has_key;
     int splits; /* so often the ranges are split now */
 
@@ -70,19 +76,21 @@ static bool bit_is_set(const uint8_t *bits, int64_t index)
 
 static void scan_deinit(struct scan *scan)
 {
+    diff_file_close(scan->saved);
     diff_file_close(scan->keys);
     for (size_t i = 0; i < scan->spill_count; i++) {
         diff_file_close(scan->spill_files[i]);
     }
 }
 
-static bool scan_init(struct scan *scan, struct diff *diff, const struct diff_table *table,
+static bool scan_init(struct scan *scan, struct diff *diff, struct diff_table *table,
                       struct err *err)
 {
     int64_t block_ranges = 1;
 
     *scan = (struct scan){.diff = diff, .table = table, .has_key = table->comparison.key_count > 0};
-    for (enum table_side side = 0; side < TABLE_SIDES; side++) {
+    scan->ranged_until = diff->kind->read_rows == NULL ? TABLE_SIDES : IN_SOURCE;
+    for (enum table_side side = 0; side < scan->ranged_until; side++) {
         scan->sides[side] = diff_scan_of(diff, table, side);
         if (!side_scan_measure(&scan->sides[side], err)) {
             return diff_wrap_error(side, err);
@@ -141,19 +149,20 @@ static bool scan_block_ranges(struct scan *scan, const char *step,
 
 static bool scan_sum_block_range(struct scan *scan, int64_t block_range, struct err *err)
 {
-    for (enum table_side side = 0; side < TABLE_SIDES; side++) {
+    for (enum table_side side = 0; side < scan->ranged_until; side++) {
         if (!side_scan_ask_sums(&scan->sides[side], block_range, err)) {
             return diff_wrap_error(side, err);
         }
     }
     /* The source comes first: it can't commit before it has sent its answer. */
-    if (!postgres_take_answer(scan->sides[IN_SOURCE].postgres, err)) {
+    if (scan->ranged_until > IN_SOURCE &&
+        !postgres_take_answer(scan->sides[IN_SOURCE].postgres, err)) {
         return diff_wrap_error(IN_SOURCE, err);
     }
     if (!postgres_take_answer(scan->sides[IN_COPY].postgres, err)) {
         return diff_wrap_error(IN_COPY, err);
     }
-    for (enum table_side side = 0; side < TABLE_SIDES; side++) {
+    for (enum table_side side = 0; side < scan->ranged_until; side++) {
         const struct postgres *postgres = scan->sides[side].postgres;
 
         for (int row = 0; row < postgres_row_count(postgres); row++) {
@@ -170,6 +179,25 @@ static bool scan_sum_block_range(struct scan *scan, int64_t block_range, struct 
     return true;
 }
 
+static void scan_save_row(void *arg, const struct scanned_row *row)
+{
+    struct scan *scan = arg;
+    struct bucket *bucket = &scan->sums[row->id & (SCAN_BUCKETS - 1)];
+    const uint64_t hashes[] = {row->id, row->hash};
+
+    bucket->sum += scan->has_key ? row->hash : row->id;
+    bucket->rows++;
+    scan->rows[IN_SOURCE]++;
+    fwrite(hashes, sizeof(hashes), 1, scan->saved);
+    diff_file_add(scan->saved, &scan->saved_keys, &(struct candidate){.key = row->key});
+}
+
+static bool scan_read_source(struct scan *scan, row_taker *take, struct err *err)
+{
+    return scan->diff->kind->read_rows(scan->diff, scan->table, take, scan, err) ||
+           (err->kind != ERR_NONE && diff_wrap_error(IN_SOURCE, err));
+}
+
 static bool scan_sums(struct scan *scan, struct err *err)
 {
     bool is_equal = true;
@@ -177,6 +205,10 @@ static bool scan_sums(struct scan *scan, struct err *err)
 
     scan->sums = mem_array(SCAN_BUCKETS, sizeof(*scan->sums));
     ok = scan_block_ranges(scan, "scan", scan_sum_block_range, err);
+    if (ok && scan->ranged_until == IN_SOURCE) {
+        scan->table->rows = scan->rows[IN_COPY];
+        ok = diff_file_open(&scan->saved, err) && scan_read_source(scan, scan_save_row, err);
+    }
     for (size_t i = 0; i < SCAN_BUCKETS; i++) {
         is_equal &= scan->sums[i].sum == 0;
     }
@@ -192,30 +224,49 @@ static bool scan_sums(struct scan *scan, struct err *err)
 
 /* ---- 2. the rows ---- */
 
-static void scan_take_rows(struct scan *scan, enum table_side side)
+static void scan_take_row(struct scan *scan, enum table_side side, const struct scanned_row *row)
 {
-    const struct postgres *postgres = scan->sides[side].postgres;
+    uint64_t hash = scan->has_key ? row->hash : 1;
+    const struct spill_row spill_row = {.id = row->id,
+                                        .amount = (int64_t)(side == IN_SOURCE ? hash : 0 - hash),
+                                        .number = scan->all_keys.count};
+    struct candidate candidate = {.key = row->key};
 
-    for (int row = 0; row < postgres_row_count(postgres); row++) {
-        uint64_t id = side_scan_number(postgres_text(postgres, row, SCANNED_ID), NULL);
-        uint64_t hash =
-            scan->has_key ? side_scan_number(postgres_text(postgres, row, SCANNED_HASH), NULL) : 1;
-        const struct spill_row spill_row = {.id = id,
-                                            .amount =
-                                                (int64_t)(side == IN_SOURCE ? hash : 0 - hash),
-                                            .number = scan->all_keys.count};
-        struct candidate candidate = {.key = postgres_text(postgres, row, SCANNED_KEY)};
+    candidate.xmins[side] = row->xmin;
+    scan->xmin_hashes[side] += (row->id | 1) * row->xmin;
+    if (scan->keys != NULL) {
+        size_t spill_file = (row->id >> 40) % scan->spill_count; /* id_sums uses the lower bits */
 
-        candidate.xmins[side] = (uint32_t)postgres_number(postgres, row, SCANNED_XMIN);
-        scan->xmin_hashes[side] += (id | 1) * candidate.xmins[side];
-        if (scan->keys != NULL) {
-            size_t spill_file = (id >> 40) % scan->spill_count; /* id_sums uses the lower bits */
+        diff_file_add(scan->keys, &scan->all_keys, &candidate);
+        fwrite(&spill_row, sizeof(spill_row), 1, scan->spill_files[spill_file]);
+        scan->spill_sizes[spill_file]++;
+    }
+}
 
-            diff_file_add(scan->keys, &scan->all_keys, &candidate);
-            fwrite(&spill_row, sizeof(spill_row), 1, scan->spill_files[spill_file]);
-            scan->spill_sizes[spill_file]++;
+static void scan_take_source_row(void *arg, const struct scanned_row *row)
+{
+    scan_take_row(arg, IN_SOURCE, row);
+}
+
+static bool scan_take_saved_rows(struct scan *scan, struct err *err)
+{
+    struct buffer room = {0};
+    bool ok = diff_file_seek(scan->saved, 0, err);
+
+    for (int64_t i = 0; ok && i < scan->saved_keys.count; i++) {
+        uint64_t hashes[2];
+        struct candidate saved;
+
+        ok = diff_file_read(scan->saved, hashes, sizeof(hashes), err) &&
+             diff_file_take(scan->saved, &room, &saved, err);
+        if (ok && bit_is_set(scan->buckets, (int64_t)(hashes[0] & (SCAN_BUCKETS - 1)))) {
+            const struct scanned_row row = {.id = hashes[0], .hash = hashes[1], .key = saved.key};
+
+            scan_take_row(scan, IN_SOURCE, &row);
         }
     }
+    buffer_deinit(&room);
+    return ok;
 }
 
 /* Takes the rows that the cursor was asked for. Then asks for more, or commits. */
@@ -227,7 +278,11 @@ static bool scan_fetch(struct scan *scan, enum table_side side, struct err *err)
     if (!postgres_take_answer(postgres, err)) {
         return diff_wrap_error(side, err);
     }
-    scan_take_rows(scan, side);
+    for (int row = 0; row < postgres_row_count(postgres); row++) {
+        const struct scanned_row scanned = side_scan_row(postgres, row);
+
+        scan_take_row(scan, side, &scanned);
+    }
     if (postgres_row_count(postgres) < SCAN_ROWS_MAX) {
         return postgres_run(postgres, mem_text("COMMIT"), err) || diff_wrap_error(side, err);
     }
@@ -303,6 +358,11 @@ static bool scan_read(struct scan *scan, struct err *err)
 {
     const struct diff_options *options = &scan->diff->options;
 
+    if (scan->ranged_until == IN_SOURCE) {
+        return scan_read_sides(scan, IN_COPY, IN_SOURCE, err) &&
+               (scan->has_key ? scan_take_saved_rows(scan, err)
+                              : scan_read_source(scan, scan_take_source_row, err));
+    }
     if (scan->has_key) {
         return scan_read_sides(scan, IN_COPY, TABLE_SIDES, err);
     }
@@ -440,7 +500,7 @@ bool diff_scan(struct diff *diff, struct diff_table *table, FILE *file, struct c
              scan_judge(&scan, file, list, err);
     }
     table->rows = scan.rows[IN_SOURCE];
-    if (ok) {
+    if (ok && scan.ranged_until > IN_SOURCE) {
         int64_t rows = scan.rows[IN_COPY] > table->rows ? scan.rows[IN_COPY] : table->rows;
 
         table->range_rows = rows / scan.sides[IN_COPY].block_ranges + 1;
@@ -450,7 +510,7 @@ bool diff_scan(struct diff *diff, struct diff_table *table, FILE *file, struct c
     return ok;
 }
 
-bool diff_scan_again(struct diff *diff, const struct diff_table *table, bool *is_same_out,
+bool diff_scan_again(struct diff *diff, struct diff_table *table, bool *is_same_out,
                      struct err *err)
 {
     struct scan scan;

@@ -91,6 +91,17 @@ static const char IN_UTC[] =
 /* For a text with a numeric(5,-2): Debezium takes that scale for 2046. */
 static const char WHOLE[] = "regexp_replace(@::text, '[.]0+$', '')";
 
+/* A float comes with its shortest digits, or with those of its double. No other double is equal. */
+static const char EXACT_REAL[] =
+    "CASE WHEN abs(@) NOT BETWEEN 1e-45 AND 3.4028235e38 THEN @::text "
+    "WHEN @ IN (@::real::float8, @::real::text::float8) THEN @::real::text ELSE '~' || @::text END";
+static const char FLOAT_DIGITS[] = "@::text::numeric::text";
+/* MySQL's document has 10000000.0 where its binlog gives 10000000. Here @ is a document's form. */
+static const char SHORT_NUMBERS[] =
+    "(SELECT CASE WHEN doc ~ $$[.][0-9]*0\\M$$ THEN regexp_replace(doc, "
+    "$$(\"(?:[^\"\\\\]|\\\\.)*\")|([.][0-9]*[1-9])0+\\M|[.]0+\\M$$, $$\\1\\2$$, 'g') ELSE doc END "
+    "FROM (SELECT (@) COLLATE \"C\" OFFSET 0) whole (doc))";
+
 /* NULL patterns: the two types can't be compared. */
 struct forms {
     const char *copy, *source;
@@ -307,6 +318,45 @@ static struct forms forms_of(const struct column_pair *pair)
     return copy->kind == source->kind ? forms_of_kind(pair) : (struct forms){0};
 }
 
+/* The pairs that only MySQL has, and those where the usual forms would round or trim a value. */
+static struct forms forms_of_mysql(const struct column_pair *pair)
+{
+    const struct column *copy = pair->copy;
+    const struct column *source = pair->source;
+
+    if (source->kind == COLUMN_JSON && copy->kind == COLUMN_TEXT) {
+        return (struct forms){DOCUMENT, DOCUMENT};
+    }
+    /* MariaDB's JSON is a text. */
+    if (copy->kind == COLUMN_JSON && (source->kind == COLUMN_JSON || source->kind == COLUMN_TEXT)) {
+        return (struct forms){type_is(copy, "jsonb") ? PLAIN : DOCUMENT, DOCUMENT};
+    }
+    if (source->kind == COLUMN_TEXT && (copy->kind == COLUMN_TEXT || copy->kind == COLUMN_UUID)) {
+        return (struct forms){PLAIN, PLAIN};
+    }
+    if (source->kind == COLUMN_INTERVAL &&
+        (copy->kind == COLUMN_INTERVAL ||
+         (copy->kind == COLUMN_TIME && strstr(copy->type, "without") != NULL))) {
+        return (struct forms){PLAIN, PLAIN};
+    }
+    if (source->kind == COLUMN_INTEGER && copy->kind == COLUMN_BOOLEAN) {
+        return (struct forms){"@::int::text", PLAIN};
+    }
+    if (type_is_number(source) && copy->kind == COLUMN_REAL) {
+        return (struct forms){FLOAT_DIGITS, NUMBER};
+    }
+    if (type_is(source, "double precision") && type_is_number(copy)) {
+        return (struct forms){NUMBER, FLOAT_DIGITS};
+    }
+    if (type_is(source, "real") && type_is(copy, "double precision")) {
+        return (struct forms){EXACT_REAL, PLAIN};
+    }
+    if (source->kind == COLUMN_BYTES && copy->kind == COLUMN_POINT) {
+        return (struct forms){WKB("'0101000000'", "@::text"), PLAIN};
+    }
+    return forms_of_conversion(pair);
+}
+
 /* ---- the SQL ---- */
 
 /* `by_item`: the column is an array, and the pattern is for each item. */
@@ -352,11 +402,15 @@ static bool conversion_is_reversible(const struct column_pair *pair, struct form
 bool form_init(struct compared_column *compared, const struct column_pair *pair)
 {
     const struct column *source = pair->source;
-    struct forms forms = forms_of_conversion(pair);
+    struct forms forms = pair->is_mysql ? forms_of_mysql(pair) : forms_of_conversion(pair);
     bool is_converted = forms.copy != NULL;
     bool is_sorted = pair->encodings_differ &&
                      (pair->copy->kind == COLUMN_JSON || pair->copy->kind == COLUMN_HSTORE);
+    const char *outer = pair->is_mysql && forms.source == DOCUMENT ? SHORT_NUMBERS : "@";
 
+    if (!form_knows_type(pair) || (pair->is_mysql && pair->copy->is_list)) {
+        return false;
+    }
     if (!is_converted) {
         forms = forms_of(pair);
     }
@@ -374,7 +428,7 @@ bool form_init(struct compared_column *compared, const struct column_pair *pair)
     };
     for (enum table_side side = 0; side < TABLE_SIDES; side++) {
         char *pattern =
-            pattern_fill(is_sorted ? SORTED : "@", side == IN_COPY ? forms.copy : forms.source);
+            pattern_fill(is_sorted ? SORTED : outer, side == IN_COPY ? forms.copy : forms.source);
 
         compared->forms[side] = form_of_column(pattern, compared->columns[side],
                                                source->is_list && !compared->is_plain);

@@ -19,7 +19,14 @@ struct column_pair {
     bool is_enum[TABLE_SIDES];
     enum field_kind field;
     bool encodings_differ; /* of the two databases */
+    bool is_mysql;         /* `source` stands for a column of MySQL (mysql_table.h) */
 };
+
+/* The source's type is one of PostgreSQL. */
+static inline bool form_knows_type(const struct column_pair *pair)
+{
+    return !pair->is_mysql || pair->source->kind != COLUMN_OTHER;
+}
 
 struct compared_column {
     const struct column *columns[TABLE_SIDES];

@@ -60,6 +60,7 @@ static bool run_without_jit(struct postgres *postgres, char *query, struct err *
 void relation_deinit(struct relation *relation)
 {
     free(relation->fingerprint);
+    free(relation->cascades);
     free(relation->enums);
     free(relation->unlisted);
     free(relation->unfiltered_in);
@@ -110,6 +111,12 @@ bool relations_ask(struct postgres *postgres, char *const *names, size_t count,
         };
     }
     return ok;
+}
+
+void other_tables_deinit(struct other_tables *others)
+{
+    strlist_deinit(&others->schemas);
+    strlist_deinit(&others->names);
 }
 
 bool relations_list_others(struct postgres *postgres, const char *ids, struct other_tables *others,

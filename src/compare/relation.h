@@ -13,6 +13,7 @@ struct server_facts {
     char identity[SERVER_TEXT_SIZE]; /* the same only for the same database of the same server */
     char probe[SERVER_TEXT_SIZE];    /* the same for two servers that give texts the same hashes */
     bool is_standby;
+    bool is_replica;      /* of MySQL, or it is read-only. Nothing tells how far it has got */
     bool has_active_slot; /* a logical one, of this database */
     int64_t now_ms;       /* its clock */
     int64_t lsn;          /* the end of its log; of a standby, how far it has replayed */
@@ -41,6 +42,8 @@ struct other_tables {
     struct strlist schemas, names; /* an item in both for each table */
     struct strlist *ordinary; /* those that are neither partitioned nor unlogged, as SCHEMA.TABLE */
 };
+
+void other_tables_deinit(struct other_tables *others); /* leaves `ordinary` alone */
 
 /* Adds each user's table, unless it is among `ids`, or is a partition or the root of one that is.
  * `ids`: a list with commas. */

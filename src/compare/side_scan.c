@@ -144,6 +144,52 @@ static char *scan_id(const struct side_scan *scan)
                      "0");
 }
 
+void side_scan_add_key(const struct side_scan *scan, struct buffer *sql)
+{
+    for (size_t i = 0; i < scan->comparison->key_count; i++) {
+        strbuf_add(sql, "%s(%s) COLLATE \"C\"", i == 0 ? "ARRAY[" : ", ",
+                   scan->comparison->columns[i].forms[scan->side]);
+    }
+    strbuf_add(sql, "]");
+}
+
+void side_scan_add_hashes(const struct side_scan *scan, struct buffer *sql)
+{
+    for (size_t i = 0; i < scan->comparison->count; i++) {
+        char *hash = side_scan_column_hash(scan, i);
+
+        strbuf_add(sql, "%s%s", i == 0 ? "array_to_string(ARRAY[" : ", ", hash);
+        free(hash);
+    }
+    strbuf_add(sql, "], ' ')");
+}
+
+char *side_scan_row_outputs(const struct side_scan *scan, const char *xmin, const char *tid)
+{
+    const bool has_key = scan->comparison->key_count > 0;
+    char *id = scan_id(scan);
+    char *hash = scan_hash(scan, 0, has_key ? scan->comparison->count : 0, "0");
+    struct buffer sql = {0};
+
+    strbuf_add(&sql, "%s, %s, %s, %s", id, hash, xmin, has_key ? "" : tid);
+    if (has_key) {
+        side_scan_add_key(scan, &sql);
+    }
+    free(id);
+    free(hash);
+    return strbuf_take(&sql);
+}
+
+struct scanned_row side_scan_row(const struct postgres *postgres, int row)
+{
+    enum { ID, HASH, XMIN, KEY };
+
+    return (struct scanned_row){.id = side_scan_number(postgres_text(postgres, row, ID), NULL),
+                                .hash = side_scan_number(postgres_text(postgres, row, HASH), NULL),
+                                .xmin = (uint32_t)postgres_number(postgres, row, XMIN),
+                                .key = postgres_text(postgres, row, KEY)};
+}
+
 /* ---- all rows ---- */
 
 #define MEASURE_SQL                                                                                \
@@ -188,26 +234,21 @@ bool side_scan_ask_sums(const struct side_scan *scan, int64_t block_range, struc
 bool side_scan_open_rows(const struct side_scan *scan, int64_t block_range,
                          const uint8_t buckets[SCAN_BUCKETS / 8], struct err *err)
 {
-    const struct comparison *comparison = scan->comparison;
     char *id = scan_id(scan);
-    char *hash = scan_hash(scan, 0, comparison->key_count > 0 ? comparison->count : 0, "0");
+    char *outputs = side_scan_row_outputs(scan, "t.xmin", TID_SQL);
     char *rows = scan_block_range(scan, block_range);
     struct buffer sql = {0};
 
-    strbuf_add(&sql, BEGIN_SQL "DECLARE block_range NO SCROLL CURSOR FOR SELECT %s, %s, t.xmin, ",
-               "READ ONLY", id, hash);
-    for (size_t i = 0; i < comparison->key_count; i++) {
-        strbuf_add(&sql, "%s(%s) COLLATE \"C\"", i == 0 ? "ARRAY[" : ", ",
-                   comparison->columns[i].forms[scan->side]);
-    }
-    strbuf_add(&sql, "%s %s AND get_bit(decode('", comparison->key_count > 0 ? "]" : TID_SQL, rows);
+    strbuf_add(&sql, BEGIN_SQL "DECLARE block_range NO SCROLL CURSOR FOR SELECT %s %s", "READ ONLY",
+               outputs, rows);
+    strbuf_add(&sql, " AND get_bit(decode('");
     for (size_t i = 0; i < SCAN_BUCKETS / 8; i++) {
         strbuf_add(&sql, "%02x", buckets[i]);
     }
     strbuf_add(&sql, "', 'hex'), (%s & %d)::int) = 1; " FETCH_SQL, id, SCAN_BUCKETS - 1,
                SCAN_ROWS_MAX);
     free(id);
-    free(hash);
+    free(outputs);
     free(rows);
     return postgres_ask(scan->postgres, strbuf_take(&sql), err);
 }
@@ -250,15 +291,10 @@ bool side_scan_lookup(const struct side_scan *scan, const char *const *keys, siz
                    "CASE n WHEN 1 THEN %d ELSE %zu END THEN v END",
                    SCAN_ROW_MIB_MAX << 20, values_bytes);
     }
-    strbuf_add(&sql, " FROM (SELECT k.n, t.xmin AS version, %s AS is_deleted, " TID_SQL " AS tid",
+    strbuf_add(&sql, " FROM (SELECT k.n, t.xmin AS version, %s AS is_deleted, " TID_SQL " AS tid, ",
                is_deleted);
-    for (size_t i = 0; i < comparison->count; i++) {
-        char *hash = side_scan_column_hash(scan, i);
-
-        strbuf_add(&sql, "%s%s", i == 0 ? ", array_to_string(ARRAY[" : ", ", hash);
-        free(hash);
-    }
-    strbuf_add(&sql, "], ' ') AS hashes");
+    side_scan_add_hashes(scan, &sql);
+    strbuf_add(&sql, " AS hashes");
     for (size_t i = 0; values_bytes > 0 && i < comparison->count; i++) {
         strbuf_add(&sql, "%s(%s) COLLATE \"C\"%s", i == 0 ? ", ARRAY[" : ", ",
                    comparison->columns[i].value, i + 1 == comparison->count ? "]::text AS v" : "");

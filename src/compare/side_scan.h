@@ -45,13 +45,21 @@ MUST_CHECK bool side_scan_ask_sums(const struct side_scan *scan, int64_t block_r
 
 /* Begins a transaction, which the caller ends, with a cursor over the block range's rows. `buckets`
  * has a bit for each one that is wanted. Both calls ask for rows, as postgres_ask; an answer with
- * fewer than SCAN_ROWS_MAX rows is the last. SCANNED_ID is the hash of the key, or of the whole
- * row. */
+ * fewer than SCAN_ROWS_MAX rows is the last. */
 enum { SCAN_ROWS_MAX = 5000 };
-enum { SCANNED_ID, SCANNED_HASH, SCANNED_XMIN, SCANNED_KEY };
 MUST_CHECK bool side_scan_open_rows(const struct side_scan *scan, int64_t block_range,
                                     const uint8_t buckets[SCAN_BUCKETS / 8], struct err *err);
 MUST_CHECK bool side_scan_ask_rows(const struct side_scan *scan, struct err *err);
+
+struct scanned_row {
+    uint64_t id;   /* the hash of the key, or else of the whole row */
+    uint64_t hash; /* of the whole row, if it has a key */
+    uint32_t xmin;
+    const char *key;
+};
+
+/* A row of such an answer. */
+struct scanned_row side_scan_row(const struct postgres *postgres, int row);
 
 /* A hash or a sum of hashes in an answer, modulo 2^64. `end_out` may be NULL. */
 uint64_t side_scan_number(const char *text, const char **end_out);
@@ -66,6 +74,14 @@ enum { SCAN_ROW_MIB_MAX = 16 }; /* a repair needs several times as much memory *
 enum { LOOKUP_INDEX, LOOKUP_XMIN, LOOKUP_IS_DELETED, LOOKUP_HASHES, LOOKUP_TID, LOOKUP_VALUES };
 MUST_CHECK bool side_scan_lookup(const struct side_scan *scan, const char *const *keys,
                                  size_t count, size_t values_bytes, struct err *err);
+
+/* ---- SQL for rows that are in no table of PostgreSQL ---- */
+
+/* What side_scan_row reads. `xmin` and `tid` are SQL. The caller frees it. */
+char *side_scan_row_outputs(const struct side_scan *scan, const char *xmin, const char *tid);
+
+void side_scan_add_key(const struct side_scan *scan, struct buffer *sql);
+void side_scan_add_hashes(const struct side_scan *scan, struct buffer *sql); /* LOOKUP_HASHES */
 
 /* ---- for repair.c; the caller frees the texts ---- */
 

@@ -62,9 +62,23 @@ bool compare_init(struct compare *compare, struct survey *survey, bool is_repair
     if (config->source_database == NULL) {
         return err_set(
             err, ERR_SETTINGS, 0,
-            "source.database isn't set: name the PostgreSQL database that Debezium reads. "
-            "For another source, let Debezium take a new snapshot: see "
+            "source.database isn't set: name the database that Debezium reads, in PostgreSQL, "
+            "MySQL or MariaDB. For another source, let Debezium take a new snapshot: see "
             "oncesink-drift(7)");
+    }
+    if (compare->diff->is_mysql && is_repair) {
+        return err_set(
+            err, ERR_SETTINGS, 0,
+            "repair can't write safely from MySQL or MariaDB. Find the tables that differ "
+            "with %s, and let Debezium take a blocking snapshot of them: see oncesink-mysql(7)",
+            advice_command("compare").text);
+    }
+    if (compare->diff->is_mysql && config->source_excluded == NULL) {
+        return err_set(
+            err, ERR_SETTINGS, 0,
+            "source.exclude.columns isn't set. MySQL's values travel to the copy's server, "
+            "and may reach its log. So name the columns that the connector masks or "
+            "excludes, as DATABASE.TABLE.COLUMN; if there are none, set it to nothing");
     }
     return true;
 }
@@ -158,13 +172,13 @@ bool compare_list(struct compare *compare, struct err *err)
     return true;
 }
 
-/* A standby doesn't have the primary's slots. */
+/* A standby doesn't have the primary's slots, and MySQL has none. */
 static bool compare_check_slot(struct compare *compare, struct err *err)
 {
     const struct server_facts *source = &compare->diff->source;
 
     return diff_ask_source(compare->diff, err) &&
-           (source->has_active_slot || source->is_standby ||
+           (source->has_active_slot || source->is_standby || compare->diff->is_mysql ||
             err_set(err, ERR_TEMPORARY, 0,
                     "no logical replication slot of the database %s is active, so changes don't "
                     "reach the copy now. Start Debezium's connector, and try again",

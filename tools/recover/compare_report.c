@@ -26,6 +26,14 @@ static bool table_is_refused(const struct compare *compare, const struct diff_ta
            (table->not_compared != NULL || diff_total(table->counts) + table->filtered > 0);
 }
 
+/* The source's foreign keys that may explain the table's differences; NULL = there are none. */
+static const char *table_cascades(const struct diff_table *table)
+{
+    return table->counts[DIFF_SURPLUS] + table->counts[DIFF_OTHER_VALUES] > 0
+               ? table->relations[IN_SOURCE].cascades
+               : NULL;
+}
+
 /* How many of the chosen tables have the verdict. */
 static size_t report_count(const struct diff *diff, enum verdict verdict)
 {
@@ -65,14 +73,20 @@ static void result_add_counts(struct buffer *result, const int64_t counts[DIFF_K
     }
 }
 
-static void result_add_rows(struct buffer *result, int64_t count, const char *what)
+static void result_add_count(struct buffer *result, int64_t count, const char *noun,
+                             const char *what)
 {
     char number[NUMBER_SIZE];
 
     if (count > 0) {
-        strbuf_add(result, "; %s %s %s", text_number(count, number), count == 1 ? "row" : "rows",
+        strbuf_add(result, "; %s %s%s %s", text_number(count, number), noun, count == 1 ? "" : "s",
                    what);
     }
+}
+
+static void result_add_rows(struct buffer *result, int64_t count, const char *what)
+{
+    result_add_count(result, count, "row", what);
 }
 
 static void result_add(struct buffer *result, const struct diff_table *table)
@@ -106,6 +120,8 @@ static void result_add(struct buffer *result, const struct diff_table *table)
     result_add_rows(result, table->changing - table->stale - table->one_sided, "kept changing");
     result_add_rows(result, table->filtered,
                     "only in the source, where a publication has a row filter");
+    result_add_count(result, table->losses.zero_dates, "zero date", "taken as NULL or 1970");
+    result_add_count(result, table->losses.nul_values, "value", "with U+0000 taken as U+FFFD");
     if (comparison->left_out.size > 0) {
         strbuf_add(result, "; not compared: %s", comparison->left_out.at);
     }
@@ -185,6 +201,13 @@ static void report_details(const struct compare *compare, const struct diff_tabl
     if (differs && table->comparison.key_count > 0) {
         report_examples(table);
     }
+    if (table_cascades(table) != NULL) {
+        char *line = mem_print("%s: cascades may give no events, and the source has %s",
+                               table->name, table_cascades(table));
+
+        report_print(line);
+        free(line);
+    }
     if (table_is_refused(compare, table) || (compare->is_repair && differs)) {
         report_repair(compare, table);
     }
@@ -198,8 +221,9 @@ static void report_details(const struct compare *compare, const struct diff_tabl
     if (table->comparison.advice.size > 0) {
         char *all = mem_text(table->comparison.advice.at);
 
-        puts("The events have columns that the copy lacks. To get them, run this there, then "
-             "repair:");
+        printf("The events have columns that the copy lacks. To get them, run this there, then "
+               "%s:\n",
+               compare->diff->is_mysql ? "take a blocking snapshot" : "repair");
         for (char *rest = all, *line; (line = strsep(&rest, "\n")) != NULL && rest != NULL;) {
             report_print(line);
         }
@@ -225,6 +249,14 @@ static void report_others(const struct compare *compare)
     buffer_deinit(&line);
     if (compare->diff->source.is_standby) {
         puts("The source is a standby, which can't tell whether Debezium is running.");
+    }
+    if (compare->diff->source.is_replica) {
+        puts("The source is a replica, or read-only. If it has a primary, that may have newer "
+             "rows.");
+    }
+    if (compare->diff->is_mysql && report_count(compare->diff, VERDICT_DIFFERS) > 0) {
+        puts("Rows also seem to differ if they come and go, if the connector is behind, or if it "
+             "reads another server. If they stay, see oncesink-mysql(7) for a blocking snapshot.");
     }
 }
 
@@ -331,6 +363,11 @@ static void json_table(const struct compare *compare, const struct diff_table *t
     printf(",\"rows\":%" PRId64 ",\"kept_changing\":%" PRId64 ",\"filtered\":%" PRId64, table->rows,
            table->changing, table->filtered);
     printf(",\"stale\":%" PRId64 ",\"one_sided\":%" PRId64, table->stale, table->one_sided);
+    if (compare->diff->is_mysql) {
+        printf(",\"zero_dates\":%" PRId64 ",\"nul_values\":%" PRId64, table->losses.zero_dates,
+               table->losses.nul_values);
+        json_member("cascades", table_cascades(table));
+    }
     json_columns(table, true);
     json_columns(table, false);
     for (enum diff_kind kind = 0; kind < DIFF_KINDS; kind++) {
@@ -365,6 +402,9 @@ static void report_json(const struct compare *compare, int code)
     }
     fputs("],\"not_filled\":", stdout);
     json_list(&compare->others);
+    if (diff->is_mysql) {
+        printf(",\"replica\":%s", diff->source.is_replica ? "true" : "false");
+    }
     puts("}");
 }
 

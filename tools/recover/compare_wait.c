@@ -171,7 +171,8 @@ struct proof {
     struct server_facts looked; /* the source, after the first look */
     struct strlist connectors;  /* the topic.prefix of each that has got beyond the look */
     bool has_records;
-    uint32_t highest_xid; /* 0 = no event tells */
+    bool needs_source_time; /* the look has no log position, so only that time can tell */
+    uint32_t highest_xid;   /* 0 = no event tells */
 
     /* The latest event that has a log position. After a restore that isn't the highest one. */
     struct source_position latest; /* with its record's time */
@@ -198,7 +199,8 @@ static void proof_note(void *arg, struct survey_partition *partition, const stru
     }
     /* The time counts, too: an event from before a restore may have a higher position. */
     if (!change->is_snapshot_read && at.order >= proof->looked.lsn &&
-        (source->time_ms > 0 ? source->time_ms : at.time_ms) >= proof->looked.now_ms &&
+        (source->time_ms > 0 || proof->needs_source_time ? source->time_ms : at.time_ms) >=
+            proof->looked.now_ms &&
         !strlist_has(&proof->connectors, connector)) {
         strlist_add(&proof->connectors, mem_text(connector));
     }
@@ -257,7 +259,8 @@ static bool proof_judge(const struct proof *proof, struct compare *compare, bool
     const struct command_line *line = &compare->survey->line;
     struct diff *diff = compare->diff;
 
-    if (!line->force && !diff->source.is_standby && diff->source.lsn < proof->latest.order) {
+    if (!line->force && !diff->is_mysql && !diff->source.is_standby &&
+        diff->source.lsn < proof->latest.order) {
         return err_set(err, ERR_DECISION, 0,
                        "source.database isn't the server that the events are from: its log ends "
                        "before their position. Name the server that Debezium reads. If this is "
@@ -277,9 +280,11 @@ static bool proof_judge(const struct proof *proof, struct compare *compare, bool
             "its heartbeat.interval.ms. If it has no heartbeat any more, drop that table");
     }
     if (!diff->is_caught_up) {
-        fputs("oncesink-recover: no new event has come, so the connector may be behind, and a late "
-              "change may look like a difference. See oncesink-drift(7), The heartbeat\n",
-              stderr);
+        fprintf(
+            stderr,
+            "oncesink-recover: no new event has come, so the connector may be behind, and a late "
+            "change may look like a difference. See %s\n",
+            diff->is_mysql ? "oncesink-mysql(7)" : "oncesink-drift(7), The heartbeat");
     }
     return true;
 }
@@ -289,7 +294,9 @@ bool compare_await_debezium(struct compare *compare, struct err *err)
     const struct command_line *line = &compare->survey->line;
     bool is_waived = line->force || line->wait_ms == 0;
     int64_t until_ms = is_waived ? 0 : clock_monotonic_ms() + STALL_MS;
-    struct proof proof = {.looked = compare->diff->source, .latest.time_ms = INT64_MIN};
+    struct proof proof = {.looked = compare->diff->source,
+                          .needs_source_time = compare->diff->is_mysql,
+                          .latest.time_ms = INT64_MIN};
     bool ok = arrivals_await(compare, proof.looked.now_ms, err) &&
               proof_await(&proof, compare, until_ms, err) && diff_ask_source(compare->diff, err) &&
               proof_judge(&proof, compare, is_waived, err);

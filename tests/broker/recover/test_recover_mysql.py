@@ -1,0 +1,356 @@
+"""`compare` with a source in MariaDB, and in the full size also in MySQL 8. test_mysql_guide.py has a real Debezium.
+
+Here one hand-made event tells the job a table's columns. Then the test fills the copy itself."""
+
+import re
+from pathlib import Path
+
+import prometheus_text
+import pytest
+from comparing import Drift, counts
+from full import in_full_size
+from mysql import MariaDB
+from mysql_tables import TYPES
+from service import program
+from sql_case import encoded
+
+PLAIN = "CREATE TABLE t (id int PRIMARY KEY, v text); INSERT INTO t VALUES (1, 'secret-a'), (2, 'secret-b'), (3, 'secret-c');"
+DIGITS = "(" + " UNION ALL ".join(f"SELECT {digit} d" for digit in range(10)) + ")"
+
+
+def numbers(digits):
+    """SQL for a table of the numbers i below 10 ** digits."""
+    return (f"(SELECT {' + '.join(f'{10 ** n} * d{n}.d' for n in range(digits))} i "
+            f"FROM {', '.join(f'{DIGITS} d{n}' for n in range(digits))}) numbers")
+
+
+class Shop(Drift):
+    def __init__(self, topics, folder, name, source, copy):
+        source.add_user(name, "secret")
+        source.address = source.url(name, "secret")
+        super().__init__(topics, folder, name, source, copy)
+        self.is_mariadb = isinstance(source.server, MariaDB)
+        self.set(source__exclude__columns="", output__create__tables="true")
+
+    def fill(self, in_source, in_copy=None, masked=(), unsent=()):
+        """SQL for both sides. The job gets an event of each of the source's tables."""
+        self.source.run(f"SET sql_mode = ''; {in_source}")
+        tables = {}
+        for line in self.source.run("SELECT table_name, column_name FROM information_schema.columns "
+                                    "WHERE table_schema = database() ORDER BY ordinal_position").splitlines():
+            table, column = line.split("\t")
+            tables.setdefault(table, []).extend({column} - set(unsent))
+        self.publish({table: self.event(table, columns, masked) for table, columns in tables.items()})
+        self.copy.run(f"DROP TABLE {', '.join(tables)}; {in_copy or in_source}")
+
+    def event(self, table, columns, masked):
+        fields = [{"field": column, "type": "string", "parameters": {"masked": "true"} if column in masked else {}} for column in columns]
+        source = {"connector": "mysql", "db": self.name, "table": table, "ts_ms": 1000, "file": "log.000001", "pos": 4}
+        return {columns[0]: "1"}, {"schema": {"type": "struct", "fields": [{"type": "struct", "fields": fields, "field": "after"}]},
+                                   "payload": {"before": None, "after": dict.fromkeys(columns, "1"), "source": source, "op": "c"}}
+
+    def publish(self, records):
+        """{table: (key, value)}"""
+        topics = {f"{self.name}.public.{table}": {"partitions": 1} for table in records}
+        if topics.keys() - self.made:
+            self.topics("create_topics", topics=topics)
+            self.made |= topics.keys()
+        self.topics("produce", records=[{"topic": topic, "partition": 0, "key": encoded(key), "value": encoded(value),
+                                         "headers": [["__debezium.context.connectorName", encoded("mysql")]]}
+                                        for topic, (key, value) in zip(topics, records.values(), strict=True)])
+        self.run_job()
+
+    def compare(self, code):
+        return {name.split(".")[1]: table for name, table in self.ask("compare", "--strict", code=code).items()}
+
+    def assert_equal(self):
+        answer = self.recover("compare", "--strict")
+        assert answer.code == 0, f"{answer.text}{answer.complaint}"
+
+
+@pytest.fixture
+def shop(topics, own_topics, tmp_path, name, mysql_source, database):
+    database.run("CREATE TABLE gate (id int PRIMARY KEY)")     # for start_held
+    made = Shop(topics, tmp_path, name, mysql_source, database)
+    yield made
+    for command in made.commands:
+        command.kill()
+        command.communicate()
+    made.service.close()
+
+
+def test_it_tells_rows_and_cascades_but_no_values_and_repair_refuses(shop, tmp_path):
+    child = "CREATE TABLE c (id int PRIMARY KEY, p int {}); INSERT INTO c VALUES (1, 1), (2, 2);"
+    shop.fill(PLAIN + child.format(", CONSTRAINT fk FOREIGN KEY (p) REFERENCES t (id) ON DELETE CASCADE"), PLAIN + child.format(""))
+    shop.assert_equal()
+    shop.source.run("DELETE FROM t WHERE id = 2; UPDATE t SET v = 'Secret-c' WHERE id = 3; INSERT INTO t VALUES (9, 'secret-y');"
+                    "CREATE TABLE unsent AS SELECT 1 id; CREATE TABLE unused (id int);"
+                    "CREATE TABLE gone (id int); CREATE VIEW broken AS SELECT id FROM gone; DROP TABLE gone")
+    answer = shop.recover("compare", "--metrics", tmp_path / "compare.prom")
+    assert answer.code == 2 and "ecret" not in answer.text and "replica" not in answer.text, answer
+    for words in ("3  1 missing, 1 surplus, 1 differ in: v", "missing (9) surplus (2) differ (3)", "it has no topic", "come and go",
+                  ".c: cascades may give no events, and the source has `fk` FOREIGN KEY (`p`)", "1 table is unproven"):
+        assert words in answer.text, answer
+    samples = prometheus_text.parse((tmp_path / "compare.prom").read_text())
+    assert prometheus_text.value(samples, "oncesink_compare_exit_code", job_name=shop.name) == 2
+    for more in ((), ("--watch",)):
+        answer = shop.recover("repair", "--yes", *more)
+        assert answer.code == 78 and "blocking snapshot" in answer.complaint, answer
+    try:
+        shop.source.run("SET GLOBAL read_only = ON")
+        assert shop.recover("compare", "--json").json()["replica"]
+    finally:
+        shop.source.run("SET GLOBAL read_only = OFF")
+    shop.set(source__database=shop.source.server.create(f"{shop.name}_staging").url())
+    assert shop.recover("compare").code == 77
+
+
+def columns_of(types):
+    return f"CREATE TABLE t (id int PRIMARY KEY, {', '.join(f'c{n} {kind}' for n, kind in enumerate(types))});"
+
+
+def row_of(id, values):
+    return f"INSERT INTO t VALUES ({id}, {', '.join(values)});"
+
+
+def test_each_type_equals_its_fitting_type(shop):
+    kinds = [(source, copy, [*values.items()]) for source, copy, values in TYPES.values() if not source.endswith("NOT NULL")]
+    rows = [[values[n] if n < len(values) else ("NULL", None) for _, _, values in kinds] for n in range(5)]
+    shop.fill(columns_of(kind[0] for kind in kinds) + "".join(row_of(n, (value for value, _ in row)) for n, row in enumerate(rows)),
+              columns_of(kind[1] for kind in kinds) + "".join(
+                  row_of(n, ("NULL" if text is None else f"$${text}$$" for _, text in row)) for n, row in enumerate(rows)))
+    shop.assert_equal()
+
+
+# The source's type, the copy's, a value in both, and the nearest other value of the source.
+NEAREST = [
+    ("bigint unsigned", "numeric", "18446744073709551615", "18446744073709551615", "18446744073709551614"),
+    ("int(5) zerofill", "text", "7", "7", "8"),
+    ("int", "int", "0", "0", "NULL"),
+    ("year", "int", "0", "0", "2000"),
+    ("decimal(65,30)", "numeric", "1.5", "1.5", f"1.5{'0' * 28}1"),
+    ("float", "real", "52.520008", "52.520008", "52.520004"),
+    ("float", "float8", "1.1", "1.1", "1.1000001"),
+    ("float(7,2)", "float8", "1.1", "1.100000023841858", "1.11"),
+    ("double", "float8", "0.1", "0.1", "0.10000000000000002"),
+    ("bit(64)", "varbit", "18446744073709551615", "1" * 64, "18446744073709551614"),
+    ("bit(1)", "boolean", "1", "t", "0"),
+    ("varchar(9)", "text", "'ann'", "ann", "'Ann'"),
+    ("text", "text", "''", "", "NULL"),
+    ("text CHARSET latin1", "text", "'€ö'", "€ö", "'€o'"),
+    ("char(36)", "uuid", f"'{'a' * 8}-0000-0000-0000-{'0' * 12}'", "a" * 8 + "0" * 24, "'none'"),
+    ("enum('a', 'b')", "text", "'a'", "a", "'b'"),
+    ("set('a', 'b')", "text", "'b,a'", "a,b", "'a'"),
+    ("blob", "bytea", "x'ff00'", r"\xff00", "x'ff'"),
+    ("json", "jsonb", """'{"b": 10000000.0, "a": "1.0"}'""", '{"a":"1.0","b":10000000}', """'{"b": 10000000.0, "a": "1"}'"""),
+    ("json", "json", "'[1.50, 10]'", "[1.5,10]", "'[1.50, 1]'"),
+    ("json", "jsonb", "'null'", "null", "NULL"),
+    ("date", "date", "'0001-01-01'", "0001-01-01", "'2001-01-01'"),
+    ("time(6)", "interval", "'-00:00:00.000001'", "-00:00:00.000001", "'00:00:00.000001'"),
+    ("timestamp(6) NULL", "timestamptz", "'2026-01-01'", "2026-01-01Z", "'2026-01-01 00:00:00.000001'"),
+    ("point", "point", "point(0.1, 2)", "(0.1,2)", "point(0.10000000000000002, 2)"),
+    # A cast to the copy's type would hide these differences.
+    ("tinyint(1)", "boolean", "1", "t", "2"),
+    ("decimal(9,3)", "numeric(9,2)", "1.5", "1.5", "1.501"),
+    ("decimal(9,3)", "int", "1", "1", "1.001"),
+    ("decimal(30,20)", "float8", "0.1", "0.1", "0.10000000000000000001"),
+    ("bigint", "float8", "9007199254740992", "9007199254740992", "9007199254740993"),
+    ("double", "real", "1.1", "1.1", "1.1000000001"),
+    ("double", "numeric(5,2)", "0.1", "0.1", "0.10000000000000002"),
+    ("varchar(9)", "varchar(3)", "'abc'", "abc", "'abcd'"),
+    ("varchar(9)", "char(5)", "'ab'", "ab", "'ab '"),
+    ("datetime(6)", "timestamp(0)", "'2026-01-01'", "2026-01-01", "'2026-01-01 00:00:00.000001'"),
+    ("datetime", "date", "'2026-01-01'", "2026-01-01", "'2026-01-01 00:00:01'"),
+    ("time", "time", "'01:00'", "01:00", "'25:00'"),
+]
+
+
+def test_the_least_difference_is_found_also_where_the_copy_would_round(shop):
+    sources, copies, values, texts, nearest = zip(*NEAREST, strict=True)
+    ids = range(len(NEAREST))
+    shop.fill(columns_of(sources) + "".join(row_of(id, values) for id in ids),
+              columns_of(copies) + "".join(row_of(id, (f"'{text}'" for text in texts)) for id in ids))
+    shop.assert_equal()
+    shop.source.run("".join(f"UPDATE t SET c{id} = {nearest[id]} WHERE id = {id};" for id in ids))
+    table = shop.compare(2)["t"]
+    assert (table["differ_in"], counts(table)) == ([f"c{id}" for id in ids], (0, 0, len(ids)))
+
+
+def test_known_losses_are_counted_and_never_hide_a_key(shop):
+    shop.fill(columns_of(["date", "datetime NOT NULL", "text", "json", "json"])
+              + row_of(1, ["'2026-00-10'", "0", r"'a\0b'", r"""'["\\u0000"]'""", r"""'["\\\\u0000"]'"""])
+              + "CREATE TABLE day (id date PRIMARY KEY); INSERT INTO day VALUES (0);"
+              + r"CREATE TABLE word (id varchar(9) PRIMARY KEY); INSERT INTO word VALUES ('a\0');",
+              columns_of(["date", "timestamp", "text", "jsonb", "jsonb"])
+              + row_of(1, ["NULL", "'epoch'", "'a\ufffdb'", """'["\ufffd"]'""", r"""'["\\u0000"]'"""])
+              + "CREATE TABLE day (id date PRIMARY KEY); CREATE TABLE word (id text PRIMARY KEY)")
+    assert shop.compare(2)["t"]["differ_in"] == ["c2", "c3"]
+    shop.set(output__table__nul="replace")
+    tables = shop.compare(3)
+    assert [tables["t"][name] for name in ("verdict", "zero_dates", "nul_values")] == ["equal", 2, 2]
+    assert tables["day"]["verdict"] == tables["word"]["verdict"] == "unproven"
+    assert "equal; 2 zero dates taken as NULL or 1970; 2 values with U+0000" in shop.recover("compare").text
+
+
+def test_what_postgresql_cannot_read_is_unproven(shop):
+    shop.fill("SET sql_mode = ALLOW_INVALID_DATES; CREATE TABLE t (id int PRIMARY KEY, v date); INSERT INTO t VALUES (1, '1987-02-31');"
+              f"CREATE TABLE u (id int PRIMARY KEY, v {'inet6' if shop.is_mariadb else 'blob'})",
+              "CREATE TABLE t (id int PRIMARY KEY, v date); CREATE TABLE u (id int PRIMARY KEY, v text)")
+    tables = shop.compare(77)
+    assert tables["t"]["verdict"] == tables["u"]["verdict"] == "unproven" and "1987" not in tables["t"]["error"]
+
+
+WORDS = ["", "a", "A", "a ", "ä", "B", "ß", "ss", "ch", "z", "NULL", '"{,}\\', "'", "10", "9"]
+MOMENTS = ["1970-01-01 00:00:01", "2026-03-29 02:30:00", "2026-03-29 02:30:00.000001", "2026-03-29 02:30:00.1"]
+KEYS = [
+    ("bigint unsigned", "numeric", [0, 2 ** 63, 2 ** 64 - 2, 2 ** 64 - 1]),
+    ("decimal(40,20)", "numeric", [-1, 0, 1, f"1.{'0' * 19}1"]),
+    ("int(4) zerofill", "int", [0, 8, 9, 10]),
+    ("year", "int", ["0000", 1901, 2000, 2155]),
+    ("enum('z', '1', 'it''s, a', 'a')", "text", ["z", "1", "it's, a", "a"]),
+    ("varbinary(4)", "bytea", [b"", b"\0", b"\0\0", b" ", b"\xff"]),
+    ("binary(2)", "bytea", [b"\0\0", b"a\0", b"A ", b"\xff\xfe"]),
+    ("date", "date", ["0001-01-01", "1969-12-31", "2026-01-01", "9999-12-31"]),
+    ("datetime(6)", "timestamp", MOMENTS),
+    ("timestamp(6) DEFAULT '2000-01-01'", "timestamptz", MOMENTS),
+    ("time(1)", "interval", ["-838:59:59", "-00:00:00.5", "99:00:00", "100:00:00"]),
+    ("char(5)", "text", [word.strip() for word in WORDS]),
+    *((f"varchar(9) COLLATE {collation}", "text", WORDS + ["🙂", "🙁", "a\t"]) for collation in ("utf8mb4_general_ci", "utf8mb4_bin", "utf16_czech_ci")),
+    *((f"varchar(9) COLLATE {collation}", "text", WORDS) for collation in ("latin1_german2_ci", "utf8mb3_unicode_ci")),
+]
+MARIADB_KEYS = [("varchar(9) COLLATE utf8mb4_uca1400_nopad_ai_ci", "text", WORDS),
+                ("uuid", "uuid", [f"{n}0000000-0000-1000-8000-{9 - n}00000000000" for n in range(4)])]
+MYSQL_KEYS = [("varchar(9) COLLATE utf8mb4_0900_ai_ci", "text", WORDS)]
+
+
+def test_pieces_and_looks_find_each_row_by_each_kind_of_key(shop):
+    """The first pieces end after 16, 48 and 112 rows. The column n makes keys unique that the collation takes as equal."""
+    keys = [*((*key, "k, n") for key in KEYS + (MARIADB_KEYS if shop.is_mariadb else MYSQL_KEYS)),
+            (*KEYS[0], "k, n DESC"), (*KEYS[4], "k DESC, n")]
+
+    def table(number, kind, values, key, binary):
+        texts = [binary.format(value.hex()) if isinstance(value, bytes) else "'" + str(value).replace("'", "''") + "'" for value in values]
+        return (f"CREATE TABLE k{number} (k {kind}, n int, v int, PRIMARY KEY ({key})); INSERT INTO k{number} VALUES "
+                + ", ".join(f"({texts[n % len(texts)]}, {n}, 0)" for n in range(120)) + ";")
+
+    shop.fill("SET sql_mode = NO_BACKSLASH_ESCAPES;\n" + "".join(table(n, kind, values, key, "x'{}'") for n, (kind, _, values, key) in enumerate(keys)),
+              "".join(table(n, kind, values, "n, k", r"'\x{}'") for n, (_, kind, values, _) in enumerate(keys)))
+    shop.copy.run("".join(f"UPDATE k{n} SET v = 1 WHERE n >= 90; UPDATE k{n} SET n = n + 500 WHERE n < 20;" for n in range(len(keys))))
+    tables = shop.compare(2)
+    assert [(key, tables[f"k{n}"]) for n, key in enumerate(keys)
+            if (tables[f"k{n}"]["rows"], *counts(tables[f"k{n}"])) != (120, 20, 20, 30)] == []
+
+
+def test_keys_match_by_their_bytes_and_the_copy_may_have_any(shop):
+    table = "CREATE TABLE {} (k {} PRIMARY KEY); INSERT INTO {} VALUES ('{}');"
+    cases = {"capital": ("varchar(9)", "Ann", "text", "ann"), "blank": ("varchar(9)", "a", "text", "a "),
+             "word": ("int", "0", "text", "zero"), "endless": ("date", "2026-01-01", "date", "infinity"),
+             "early": ("timestamp", "2026-01-01", "timestamptz", "1900-01-01"), "label": ("enum('a')", "a", "text", "b"),
+             "emoji": ("varchar(9) CHARSET latin1", "?", "text", "🙂")}
+    shop.fill(*("".join(table.format(name, case[at], name, case[at + 1]) for name, case in cases.items()) for at in (0, 2)))
+    tables = shop.compare(2)
+    assert tables.pop("emoji")["verdict"] != "equal"
+    assert [table["error"] or counts(table) for table in tables.values()] == [(1, 1, 0)] * 6
+
+
+def test_a_table_without_a_key_to_read_it_by_must_fit_into_one_piece(shop):
+    tables = ("CREATE TABLE bag (n int); INSERT INTO bag VALUES (1), (1), (NULL); CREATE TABLE many (n int);"
+              "CREATE TABLE rough (k float4 PRIMARY KEY); INSERT INTO rough VALUES (1.1);"
+              "CREATE TABLE cut (k text, PRIMARY KEY ({})); INSERT INTO cut VALUES ('abc');")
+    shop.fill(tables.format("k(2)"), tables.format("k"))
+    shop.assert_equal()
+    shop.source.run(f"UPDATE bag SET n = NULL WHERE n = 1 LIMIT 1; UPDATE rough SET k = 2; UPDATE cut SET k = 'abd';"
+                    f"INSERT INTO many SELECT i FROM {numbers(5)} LIMIT 50001")
+    found = shop.compare(2)
+    assert "too large" in found.pop("many")["why"]
+    assert [(table["key"], counts(table)) for table in found.values()] == [([], (1, 1, 0))] * 3
+
+
+def wide_rows(shop, count):
+    shop.fill(f"CREATE TABLE t (id int PRIMARY KEY, v longblob); INSERT INTO t SELECT i, '' FROM {numbers(2)};"
+              f"UPDATE t SET v = repeat('x', 6000000) WHERE id >= {100 - count}",
+              "CREATE TABLE t (id int PRIMARY KEY, v bytea); INSERT INTO t SELECT generate_series(0, 99), '';"
+              "UPDATE t SET v = repeat('x', 6000000)::bytea WHERE id = 99")
+
+
+def test_pieces_shrink_for_wide_rows(shop):
+    wide_rows(shop, 3)
+    assert counts(shop.compare(2)["t"]) == (0, 0, 2)
+    shop.source.run("UPDATE t SET v = repeat('x', 7000000) WHERE id = 0")
+    assert "a row is too large" in shop.compare(3)["t"]["why"]
+
+
+@in_full_size
+def test_wide_rows_take_less_than_64_mib(shop):
+    if re.search(b"lib[at]san", Path(program("oncesink-recover")).read_bytes()):
+        pytest.skip("a sanitizer has memory of its own")
+    wide_rows(shop, 20)
+    command = shop.start_held("compare")
+    with open(f"/proc/{command.pid}/status") as status:
+        assert int(re.search(r"VmHWM:\s*(\d+)", status.read())[1]) < 64 << 10
+
+
+def test_a_table_needs_select_on_all_of_it(shop):
+    shop.fill("".join(PLAIN.replace(" t ", f" {name} ") for name in ("whole", "part", "hidden", "denied")))
+    user = f"{shop.name}_few"
+    shop.source.add_user(user, "secret", None)
+    shop.source.run(f"ALTER TABLE hidden MODIFY v text INVISIBLE; GRANT SELECT ON whole TO {user};"
+                    f"GRANT SELECT (id) ON part TO {user}; GRANT SELECT (id) ON hidden TO {user}")
+    shop.set(source__database=shop.source.url(user, "secret"))
+    tables = shop.compare(3)
+    assert tables.pop("whole")["verdict"] == "equal"
+    assert [table["why"] for table in tables.values()] == ["the source's user lacks SELECT on the whole table"] * 3
+
+
+def test_it_follows_the_mapping_and_never_selects_a_hidden_column(shop):
+    long = "ö" * 40
+    shop.set(source__exclude__columns=f"{shop.name}.T.hide_listed", output__table__exclude="hide_unmapped",
+             output__table__rename="old:new", output__table__names="snake")
+    shop.fill(f"CREATE TABLE t (Id int PRIMARY KEY, firstName int, old int, {long} int, hide_masked int, hide_listed int, "
+              "hide_unmapped int, hide_unsent int); INSERT INTO t VALUES (1, 2, 3, 4, 5, 6, 7, 8)",
+              f"CREATE TABLE t (id int PRIMARY KEY, first_name int, new int, {long} int, hide_masked int, hide_listed int, "
+              "hide_unmapped int, hide_unsent int, kafka_deleted boolean); INSERT INTO t VALUES (1, 0, 0, 0);"
+              "INSERT INTO t (id, kafka_deleted) VALUES (2, true)", masked=["hide_masked"], unsent=["hide_unsent"])
+    try:
+        shop.source.run("SET GLOBAL log_output = 'TABLE', GLOBAL general_log = ON")
+        table = shop.compare(2)["t"]
+        shop.set(source__exclude__columns=f"{shop.name}.t.hide_lsited")
+        assert shop.recover("compare").code == 77
+        shop.set(source__exclude__columns=None)
+        assert shop.recover("compare").code == 78
+    finally:
+        shop.source.run("SET GLOBAL general_log = OFF")
+    assert (counts(table), table["differ_in"]) == ((0, 0, 1), ["firstName", "old", long])
+    statements = shop.source.run("SELECT argument FROM mysql.general_log")
+    assert "firstName" in statements and "hide_" not in statements
+
+
+def test_a_change_between_the_looks_is_no_difference_and_a_migration_gives_75(shop):
+    shop.fill(PLAIN + "ALTER TABLE t MODIFY id int AUTO_INCREMENT", PLAIN)
+    shop.source.run("UPDATE t SET v = 'new'")
+    command = shop.start_held("compare", "--json", "--table", "t")
+    shop.copy.run("UPDATE t SET v = 'new' WHERE id = 1")
+    shop.source.run("UPDATE t SET v = 'newer' WHERE id = 2; INSERT INTO t (v) VALUES ('late')")
+    shop.run_job()
+    table, = shop.finish(command).json()["tables"]
+    assert (counts(table), table["differ_examples"], table["one_sided"]) == ((0, 0, 1), ["(3)"], 1)
+    command = shop.start_held("compare")
+    shop.source.run("ALTER TABLE t ADD w int")
+    shop.run_job()
+    answer = shop.finish(command)
+    assert answer.code == 75 and "altered meanwhile" in answer.complaint, answer
+    command = shop.start_held("compare")
+    shop.source.run("SET GLOBAL server_id = @@server_id + 1")
+    shop.run_job()
+    answer = shop.finish(command)
+    assert answer.code == 75 and "another server" in answer.complaint, answer
+
+
+def test_flattened_events_work_with_the_printed_fields(shop):
+    shop.source.run("CREATE TABLE t (id int PRIMARY KEY, v text); INSERT INTO t VALUES (1, 'a')")
+    row = {"id": 1, "v": "a", "__deleted": "false"}
+    shop.publish({"t": ({"id": 1}, row)})
+    answer = shop.recover("compare")
+    assert answer.code == 78 and "add.fields=op,db,table,source.ts_ms" in answer.complaint, answer
+    shop.publish({"t": ({"id": 1}, {**row, "__op": "u", "__db": shop.name, "__table": "t", "__source_ts_ms": 1000})})
+    shop.assert_equal()
