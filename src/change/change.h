@@ -113,6 +113,7 @@ bool change_position(const struct change *change, struct log_position *position_
 /* The name of the connector that has written the record, such as "postgresql"; null = the record
  * doesn't tell. */
 struct bytes change_connector_name(const struct change *change);
+bool change_is_from_postgres(const struct change *change);
 
 enum change_connector { CONNECTOR_OTHER, CONNECTOR_MYSQL, CONNECTOR_MARIADB };
 

@@ -213,6 +213,14 @@ struct bytes change_connector_name(const struct change *change)
     return name.at != NULL ? name : change_header(change->record, "context.connectorName");
 }
 
+bool change_is_from_postgres(const struct change *change)
+{
+    static const char NAME[] = "postgresql";
+    struct bytes name = change->is_debezium ? change_connector_name(change) : (struct bytes){0};
+
+    return name.size == (int64_t)strlen(NAME) && memcmp(name.at, NAME, strlen(NAME)) == 0;
+}
+
 enum change_connector change_connector(const struct change *change)
 {
     struct bytes name = change_connector_name(change);

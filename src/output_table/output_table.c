@@ -245,7 +245,9 @@ static bool table_run_write(struct table_run *table_run, struct target *target, 
         return true;
     }
     if (target->def->dialect->is_ledger) {
-        return sqlite_table_add(table_run->sqlite, target, input, &table_run->row, is_one_partition,
+        return sqlite_table_pad_times(table_run->sqlite, table_run_topic(table_run, record),
+                                      &table_run->row, err) &&
+               sqlite_table_add(table_run->sqlite, target, input, &table_run->row, is_one_partition,
                                 err);
     }
     fk_order_add(&table_run->fk_order, target, &table_run->row,
@@ -500,6 +502,7 @@ static bool table_run_end(struct table_run *table_run, struct batch_run *run, st
     }
     fk_order_finish(&table_run->fk_order);
     targets_warn_of_entries(table_run->targets);
+    targets_warn_of_cascades(table_run->targets);
     run->outbox->rows = table_run->rows;
     table_run->rows = (struct rows){0};
     for (size_t i = 0; i < targets->count; i++) {

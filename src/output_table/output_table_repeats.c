@@ -12,8 +12,8 @@ static void warn_of_repeated_key_change(struct table_def *def)
             def->warnings, COPY_REPEATED_KEY_CHANGE,
             "%s: Debezium has repeated a change of a primary key, without the row's large "
             "values. If the source has given one of these keys to another row, a row may "
-            "be missing or have the other's values: %s finds it. REPLICA IDENTITY FULL in "
-            "the source prevents this",
+            "be missing or have the other's values: %s finds it. " CELL_WHOLE_ROWS
+            " in the source prevents this",
             def->name, advice_command("compare").text);
     }
 }

@@ -3,6 +3,7 @@
 #include "postgres/postgres_writer.h"
 
 #include "base/text.h"
+#include "table/nul.h"
 
 enum { VALUE_SHOWN = 100 }; /* bytes of it in a message */
 
@@ -61,6 +62,22 @@ static bool writer_find_column(struct postgres_writer *writer, struct bytes line
            writer_name_column(writer, line, postgres_refused_line(writer->postgres) - 1, err);
 }
 
+static const char *writer_zero_advice(const struct postgres_writer *writer, size_t index,
+                                      struct bytes value)
+{
+    const struct column_map *map = &writer->maps[index];
+
+    if ((map->is_key || map->source == FROM_KEY) && value.at[0] == '\0') {
+        return "begins with a zero byte: an encoded key needs key.format";
+    }
+    if (writer->from->rows->roles == NULL) {
+        return "has U+0000: oncesink-sql(7), batch, tells how to take it out";
+    }
+    return nul_find_column(writer->from->rows, writer->def, index) != NULL
+               ? "has U+0000: output.table.nul = replace writes U+FFFD for it"
+               : "has U+0000, which output.table.nul never replaces in a key or in bytea";
+}
+
 /* PostgreSQL's message about U+0000 names neither the column nor a remedy: adds both to `err`.
  * False: the error is another one. */
 static bool writer_explain_zero(struct postgres_writer *writer, struct bytes line, struct err *err)
@@ -80,13 +97,8 @@ static bool writer_explain_zero(struct postgres_writer *writer, struct bytes lin
 
         if (column != NULL && value.size > 0 && (!is_in_json || column->kind == COLUMN_JSON) &&
             memmem(value.at, (size_t)value.size, zero.at, (size_t)zero.size) != NULL) {
-            bool is_key = writer->maps[i].is_key || writer->maps[i].source == FROM_KEY;
-
             snprintf(err->text + strlen(err->text), sizeof(err->text) - strlen(err->text),
-                     " (column %s %s)", column->name,
-                     is_key && value.at[0] == '\0'
-                         ? "begins with a zero byte: an encoded key needs key.format"
-                         : "has U+0000: oncesink-sql(7), batch, tells how to take it out");
+                     " (column %s %s)", column->name, writer_zero_advice(writer, i, value));
             return true;
         }
     }

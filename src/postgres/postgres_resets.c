@@ -150,7 +150,7 @@ static void warn_of_new_placeholder(const struct postgres_rows *table, size_t at
     if (warn_once(&column->warned, WARN_OF_PLACEHOLDER)) {
         log_warning(
             "%s: the column %s gets Debezium's placeholder for a large value, as no row has "
-            "that key yet. For the value itself, set REPLICA IDENTITY FULL in the source",
+            "that key yet. For the value itself, set " CELL_WHOLE_ROWS " in the source",
             table->def->name, name);
     }
 }

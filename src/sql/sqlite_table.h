@@ -55,6 +55,13 @@ MUST_CHECK bool sqlite_tables_begin_run(struct sqlite_tables *tables, struct bat
                                         struct err *err);
 void sqlite_tables_end_run(struct sqlite_tables *tables);
 
+/* ---- sqlite_table_times.c ---- */
+
+/* Before sqlite_table_add: gives Debezium's timestamps one spelling where they find the row. */
+MUST_CHECK bool sqlite_table_pad_times(const struct sqlite_tables *tables,
+                                       const struct topic_target *topic, struct row *row,
+                                       struct err *err);
+
 /* ---- sqlite_table_sort.c ---- */
 
 /* Writes the row of the record `input`. With the run's `sort_bytes` a copy of it may wait, at most

@@ -8,7 +8,7 @@
 #include "protocol/rows.h"
 #include "table/compat.h"
 #include "table/ddl.h"
-#include "table/logical_type.h"
+#include "table/logical_type_time.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -91,7 +91,7 @@ static void warn_of_placeholder(const struct table_def *def, struct column *colu
     if (warn_once(&column->warned, WARN_OF_PLACEHOLDER)) {
         log_warning(
             "%s: the column %s gets Debezium's placeholder for a large value, as each record "
-            "is a new row. For the value itself, set REPLICA IDENTITY FULL in the source",
+            "is a new row. For the value itself, set " CELL_WHOLE_ROWS " in the source",
             def->name, column->name);
     }
 }
@@ -460,9 +460,8 @@ void cell_take_scalar(struct cell *cell, yyjson_val *json)
 
 /* The field's logical type comes from its schema. If the schema names none, output.table.types =
  * debezium derives the type from the column. */
-static const struct field_type *type_for(const struct cell_rules *rules,
-                                         const struct column *column, struct field field,
-                                         struct field_type *room)
+static const struct field_type *type_for(const struct cell_rules *rules, struct column *column,
+                                         struct field field, struct field_type *room)
 {
     const struct field_type *type = field.type;
     const struct field_type *item = column->is_list ? field_type_item(type) : type;
@@ -486,7 +485,11 @@ static const struct field_type *type_for(const struct cell_rules *rules,
     }
     is_from_mysql =
         column->kind == COLUMN_TIME && change_connector(rules->change) != CONNECTOR_OTHER;
-    return logical_type_by_column(column, field.json, is_from_mysql, room) ? room : type;
+    if (!logical_type_by_column(column, field.json, is_from_mysql, room)) {
+        return type;
+    }
+    logical_type_warn_of_unit(rules->def, column, room, field.json, rules->change);
+    return room;
 }
 
 static OUT_OF_LINE const char *cell_convert(struct cell *cell, const struct cell_rules *rules,

@@ -10,6 +10,9 @@
 /* Debezium sends it in place of a large value (TOAST) that an update didn't change. */
 #define CELL_PLACEHOLDER "__debezium_unavailable_value"
 
+/* For messages: with this, the source logs whole rows. */
+#define CELL_WHOLE_ROWS "REPLICA IDENTITY FULL (MySQL: binlog_row_image=FULL)"
+
 enum cell_kind {
     CELL_ABSENT, /* the column isn't written at all: the database fills it */
     CELL_NULL,

@@ -15,6 +15,8 @@
 #include "change/source_table.h"
 #include "table/table_def.h"
 
+#include <string.h>
+
 /* Of one topic. Zero at first. */
 struct drift {
     struct field_map *map;      /* borrowed, or NULL: an excluded field gives no sign */
@@ -36,6 +38,13 @@ void drift_reset(struct drift *drift, const char *json);
 static inline bool drift_is_known(const struct drift *drift)
 {
     return drift->source.connector != NULL;
+}
+
+/* MariaDB counts, too. Flattened events may not name their connector. */
+static inline bool drift_is_of_mysql(const struct drift *drift)
+{
+    return drift_is_known(drift) && (strcmp(drift->source.connector, "mysql") == 0 ||
+                                     strcmp(drift->source.connector, "mariadb") == 0);
 }
 
 /* Learns from one record; those that aren't Debezium's are ignored. Without a stored description, a

@@ -5,7 +5,7 @@
 
 #include <search.h>
 
-#define WAY_OUT "The command repair, or a new snapshot, brings the source's row"
+#define WAY_OUT "A blocking snapshot brings the source's row; from PostgreSQL, so does repair"
 
 struct retried_event {
     const struct row_history *history; /* NULL = not judged */

@@ -241,3 +241,44 @@ enum logical_form logical_type_put_time(struct conversion *conversion,
     }
     return LOGICAL_TEXT;
 }
+
+/* SQL Server and Oracle send more than six digits of a second as nanoseconds, which no column of
+ * PostgreSQL can tell. And a column without a precision takes milliseconds for microseconds. */
+static bool ticks_are_unlikely(const struct field_type *type, int64_t ticks)
+{
+    const int64_t year_1_s = INT64_C(-62135596800);
+    const int64_t year_10000_s = INT64_C(253402300800);
+    const int64_t year_2000_ms = INT64_C(946684800000);
+    const int64_t year_2100_ms = INT64_C(4102444800000);
+    const int64_t time_max_s = INT64_C(839) * 3600; /* MySQL's */
+    const int64_t second = ticks_of_a_second(type->digits);
+
+    if (type->kind == FIELD_TIME) {
+        return ticks / second >= time_max_s;
+    }
+    if (type->digits == 6 && ticks >= year_2000_ms && ticks < year_2100_ms) {
+        return ticks % second != 0; /* a whole second may be a birthday in January 1970 */
+    }
+    return (ticks / second >= year_10000_s && ticks < TICKS_MAX) ||
+           (ticks / second < year_1_s - INT64_C(366) * DAY_S && ticks > -TICKS_MAX);
+}
+
+void logical_type_warn_of_unit(const struct table_def *def, struct column *column,
+                               const struct field_type *type, yyjson_val *json,
+                               const struct change *change)
+{
+    const char *digits = yyjson_get_raw(json);
+
+    /* PostgreSQL has such years. */
+    if ((type->kind == FIELD_TIME || type->kind == FIELD_TIMESTAMP) && digits != NULL &&
+        ticks_are_unlikely(type, strtoll(digits, NULL, 10)) && !change_is_from_postgres(change) &&
+        warn_once(&column->warned, WARN_OF_FORM)) {
+        copy_warning_add(def->warnings, COPY_AMBIGUOUS_VALUE,
+                         "%s: the column %s takes %.20s for %s, which gives an unlikely time. "
+                         "Without a schema the column's precision tells the unit, and never "
+                         "nanoseconds. Let the connector write schemas, and fill a new table from "
+                         "a new snapshot",
+                         def->name, column->name, digits,
+                         type->digits == 3 ? "milliseconds" : "microseconds");
+    }
+}

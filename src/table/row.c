@@ -217,8 +217,8 @@ static bool make_truncation(struct row_builder *builder)
         return row_builder_refuse(
             builder, "truncate",
             "several partitions fill the table, so which records come before it "
-            "isn't known. Later rows may be there already: use repair --delete, or fill the table "
-            "again");
+            "isn't known. Later rows may be there already: fill the table again. With a "
+            "PostgreSQL source, you can use repair --delete");
     }
     if (row_builder_has_several_sources(builder)) {
         return row_builder_refuse(builder, "truncate",

@@ -44,8 +44,8 @@ enum {
 /* The reasons for refusing a row: it has a CELL_UNAVAILABLE but no old row; it has no key, and no
  * row equals its `before`. */
 #define ROW_NO_OLD_VALUE                                                                           \
-    "Debezium has left out this large value, and the table has no old row with it. Take a new "    \
-    "snapshot of the row, or set REPLICA IDENTITY FULL in the source"
+    "Debezium has left out this large value, and the table has no old row with it. Take a "        \
+    "blocking snapshot, or set " CELL_WHOLE_ROWS " in the source"
 #define ROW_NO_EQUAL                                                                               \
     "the table has no row that equals this change's old row. Likely causes: a new column with a "  \
     "default, which older rows lack here; a repeated event; several partitions. Give the "         \
@@ -123,5 +123,10 @@ void row_warn_of_no_row(struct table_def *def);
 
 /* Warns, once for the table, that a truncate has left rows of that other topic. */
 void row_warn_of_spared(struct table_def *def, const char *topic);
+
+/* The source's field that fills the column; NULL = no event has told. `source` may be NULL. */
+const struct source_field *row_source_field(const struct source_table *source,
+                                            const struct table_def *def,
+                                            const struct column *column);
 
 #endif

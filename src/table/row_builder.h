@@ -95,10 +95,6 @@ struct yyjson_val *row_part_name(const struct table_def *def, const struct chang
 struct field row_part_field(const struct table_def *def, const struct change_part *part,
                             const struct column *column);
 
-/* What the topic's events have told of that column's field; NULL = nothing. */
-const struct source_field *row_builder_source_field(const struct row_builder *builder,
-                                                    const struct column *column);
-
 /* Sets `finding` and row->key. */
 bool row_builder_choose_key(struct row_builder *builder);
 

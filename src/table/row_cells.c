@@ -250,7 +250,7 @@ static bool row_builder_drops_not_null(const struct row_builder *builder,
     if (!builder->source->may_alter) {
         return false;
     }
-    field = row_builder_source_field(builder, column);
+    field = row_source_field(builder->source->table, builder->def, column);
     return field != NULL && field->has_become_optional;
 }
 
@@ -445,7 +445,7 @@ bool row_builder_fill_before(struct row_builder *builder, struct cell *cells)
     if (!has_value) {
         return row_builder_refuse(builder, "before",
                                   "missing, and the record has no key: the source's table needs a "
-                                  "primary key, or REPLICA IDENTITY FULL");
+                                  "primary key, or " CELL_WHOLE_ROWS);
     }
     return row_builder_fill_kafka_columns(builder, cells);
 }

@@ -53,15 +53,14 @@ struct field row_part_field(const struct table_def *def, const struct change_par
         .type = name == NULL ? NULL : field_type_member(part->type, change_json_name(name))};
 }
 
-const struct source_field *row_builder_source_field(const struct row_builder *builder,
-                                                    const struct column *column)
+const struct source_field *row_source_field(const struct source_table *source,
+                                            const struct table_def *def,
+                                            const struct column *column)
 {
-    const struct source_table *source = builder->source->table;
-
     for (size_t i = 0; source != NULL && i < source->count; i++) {
         const char *name = source->fields[i].name;
 
-        if (column_takes(builder->def, column, name, strlen(name))) {
+        if (column_takes(def, column, name, strlen(name))) {
             return &source->fields[i];
         }
     }

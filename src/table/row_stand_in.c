@@ -14,14 +14,6 @@
 
 #include <yyjson.h>
 
-static bool change_is_from_postgres(const struct change *change)
-{
-    static const char NAME[] = "postgresql";
-    struct bytes name = change->is_debezium ? change_connector_name(change) : (struct bytes){0};
-
-    return name.size == (int64_t)strlen(NAME) && memcmp(name.at, NAME, strlen(NAME)) == 0;
-}
-
 /* ---- a null for a large value ---- */
 
 /* Strings, bytes and maps have a placeholder, and most other types are small. */
@@ -206,7 +198,7 @@ bool row_builder_check_key(struct row_builder *builder)
             !change_is_from_postgres(change) || !builder_may_lack_old_value(builder, column)) {
             continue;
         }
-        field = row_builder_source_field(builder, column);
+        field = row_source_field(builder->source->table, builder->def, column);
         /* A zero in an update's `before` is more likely true, from REPLICA IDENTITY FULL. */
         if (field != NULL && field->has_left_key &&
             builder->source->settings->key == TABLE_KEY_KEY &&

@@ -70,6 +70,9 @@ enum column_generation {
     GENERATED_STORED,     /* from other columns */
 };
 
+/* How a column of SQLite stores the times that find a row (sql/sqlite_table_times.c). */
+enum column_times { TIMES_UNKNOWN, TIMES_PADDED, TIMES_AS_SENT };
+
 enum { COLUMN_NO_SIZE = -10000, SERIAL_KEYS_KEPT = 128 };
 
 struct column {
@@ -95,6 +98,7 @@ struct column {
     struct yyjson_val *labels; /* of an enum; else NULL */
 
     /* What the job has seen so far. */
+    enum column_times times;
     bool has_field;      /* some record had a field of this name */
     uint64_t warned;     /* for warn_once */
     uint64_t field_hash; /* of its field's whole name, if that may be truncated; 0 = none came */
@@ -218,6 +222,8 @@ enum warning {
     WARN_OF_DELETED,     /* a boolean __deleted deletes nothing */
     WARN_OF_MIXED,       /* the mapping gives one column to fields of different records */
     WARN_OF_JDBC,        /* a JDBC sink would have written another row */
+    WARN_OF_NUL,         /* U+0000 is replaced */
+    WARN_OF_SPELLING,    /* one time may be two texts */
     WARNING_KINDS,
 };
 _Static_assert(WARNING_KINDS <= 64, "each warning is a bit of `warned`");

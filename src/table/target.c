@@ -212,20 +212,6 @@ static void targets_warn_of_bases(const struct targets *targets, struct table_de
     }
 }
 
-/* Nothing orders the events of two topics across batches. */
-static void warn_of_cascade(struct table_def *child, const struct table_def *parent)
-{
-    if (table_def_cascades_from(child, parent) && warn_once(&child->warned, WARN_OF_CASCADE)) {
-        log_warning(
-            "a delete in %s cascades to %s (ON DELETE), and the job fills both. If it reads "
-            "a parent's delete late, that hits newer rows of the child. If the child's "
-            "topic has its own deletes, as Debezium's does, add "
-            "options=-csession_replication_role%%3Dreplica to output.database; see "
-            "oncesink-debezium(7), Foreign keys and triggers",
-            parent->name, child->name);
-    }
-}
-
 /* Raises the child's rank above those of its parents. True: it has changed. */
 static bool targets_rank_child(const struct targets *targets, struct target *child)
 {
@@ -239,7 +225,9 @@ static bool targets_rank_child(const struct targets *targets, struct target *chi
 
         if (parent->def != NULL && table_def_refers_to(child->def, parent->def)) {
             parent->is_parent = true;
-            warn_of_cascade(child->def, parent->def);
+            if (table_def_cascades_from(child->def, parent->def)) {
+                child->cascading_parent = parent;
+            }
             child->rank = child->rank > parent->rank ? child->rank : parent->rank + 1;
         }
     }
@@ -255,6 +243,7 @@ void targets_rank(struct targets *targets)
     for (size_t i = 0; has_changed && i < targets->count; i++) {
         targets->items[i]->rank = 0;
         targets->items[i]->is_parent = false;
+        targets->items[i]->cascading_parent = NULL;
         targets_warn_of_bases(targets, targets->items[i]->def);
     }
     for (size_t pass = 0; has_changed && pass < RANKS_MAX; pass++) {

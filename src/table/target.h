@@ -42,6 +42,7 @@ struct target {
     int64_t asked_ms;      /* when the catalog was asked, CLOCK_MONOTONIC; 0 = never */
     size_t rank;           /* above the ranks of the targets that its foreign keys refer to */
     bool is_parent;        /* another target's foreign key refers to it */
+    const struct target *cascading_parent; /* one whose deletes change its rows; or NULL */
 
     bool needs_ddl; /* the last run has failed, as the table or columns are missing or too narrow */
     struct ddl ddl; /* the missing columns */
@@ -78,6 +79,7 @@ struct targets {
     uint64_t mapping_id;                  /* as stored_mapping_id */
     bool hides_moves;                     /* as stored_mapping_hides_moves */
     bool needs_ranks;                     /* a definition has changed */
+    bool has_mysql; /* some topic is from MySQL or MariaDB, and the log has said so */
 
     /* For targets_warn_of_entries. */
     size_t read_topics;
@@ -100,7 +102,7 @@ void targets_unpublish(struct targets *targets);
  * unchanged, the old one stays, so no warning is repeated. True: the definition has changed. */
 bool target_define(struct targets *targets, struct target *target, struct table_def *def);
 
-/* Brings `rank` and `is_parent` up to date. */
+/* Brings `rank`, `is_parent` and `cascading_parent` up to date. */
 void targets_rank(struct targets *targets);
 
 /* Checks the target against the settings. ERR_SETTINGS: the job can't fill this table. */
@@ -156,6 +158,9 @@ void target_warnings_end(struct target *target, const struct batch *batch,
 /* After such a run, too: warns once of each entry of the mapping that has matched no field. That
  * waits for a minute, or for targets_free, if a topic without records may have it. */
 void targets_warn_of_entries(struct targets *targets);
+
+/* After such a run, too, since the advice depends on the source that the events have told. */
+void targets_warn_of_cascades(struct targets *targets);
 
 /* The names of the row's fields, for a message; the caller frees them. */
 char *target_field_names(const struct change *change);

@@ -20,6 +20,9 @@ enum {
     LEFT_OUT_MAX = 200,    /* fields: beyond that, the names are probably data */
 };
 
+/* It turns off triggers, and also the cascades that a copy of MySQL needs. */
+#define REPLICA_ADVICE "add options=-csession_replication_role%3Dreplica to output.database"
+
 static void list_add(struct buffer *list, const char *name)
 {
     if (list->size < SHOWN_MAX) {
@@ -277,10 +280,12 @@ void target_warnings_row(struct target *target, const struct table_settings *set
     if (target->def->order == ORDER_SINGLE && change->is_debezium &&
         warn_once(&target->def->warned, WARN_OF_TRIGGER)) {
         log_warning("%s has a row trigger or a rule, which may change what Debezium has sent. If "
-                    "the source has run it already, add "
-                    "options=-csession_replication_role%%3Dreplica to output.database; see "
+                    "the source has run it already, disable it in the copy%s; see "
                     "oncesink-debezium(7), Foreign keys and triggers",
-                    target->def->name);
+                    target->def->name,
+                    change_connector(change) == CONNECTOR_OTHER
+                        ? ". Or, unless a source is MySQL or MariaDB, " REPLICA_ADVICE
+                        : "");
     }
     target->warnings.has_events |= change->event != NULL;
     if (yyjson_obj_size(change->row.json) == 0) {
@@ -453,6 +458,42 @@ void targets_warn_of_entries(struct targets *targets)
         targets_judge_list(targets, "exclude", settings->exclude);
         targets_judge_list(targets, "include", settings->include);
         targets_judge_list(targets, "key.fields", settings->key_fields);
+    }
+}
+
+/* ---- cascades ---- */
+
+/* Nothing orders the events of two topics across batches. */
+static void warn_of_cascade(const struct table_def *child, const struct table_def *parent,
+                            bool has_mysql)
+{
+    log_warning("a delete in %s cascades to %s (ON DELETE), and the job fills both. If it reads "
+                "a parent's delete late, that hits newer rows of the child. %s; see "
+                "oncesink-debezium(7), Foreign keys and triggers",
+                parent->name, child->name,
+                has_mysql ? "Keep the cascade all the same, unless the source is MySQL 9.6 or later"
+                          : "If the child's topic has its own deletes, as from PostgreSQL but not "
+                            "from MySQL or MariaDB, " REPLICA_ADVICE);
+}
+
+void targets_warn_of_cascades(struct targets *targets)
+{
+    for (size_t i = 0; !targets->has_mysql && i < targets->topic_count; i++) {
+        targets->has_mysql = drift_is_of_mysql(&targets->topics[i]->drift);
+        if (targets->has_mysql) {
+            log_notice("MariaDB, and MySQL before 9.6, send no events for cascades. If a foreign "
+                       "key of the source has CASCADE or SET NULL, a copy without it keeps the "
+                       "old rows; see oncesink-mysql(7)");
+        }
+    }
+    for (size_t i = 0; i < targets->count; i++) {
+        struct table_def *child = targets->items[i]->def;
+        const struct target *parent = targets->items[i]->cascading_parent;
+
+        if (child != NULL && parent != NULL && parent->def != NULL &&
+            warn_once(&child->warned, WARN_OF_CASCADE)) {
+            warn_of_cascade(child, parent->def, targets->has_mysql);
+        }
     }
 }
 

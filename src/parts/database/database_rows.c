@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "ledger/ledger_database.h"
 #include "parts/stage/pipeline.h"
+#include "table/nul.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -47,6 +48,7 @@ static bool batch_tables_init(struct batch_tables *tables, struct database *data
 {
     const struct rows *rows = &database->job->active.outbox.rows;
     const struct targets *targets = output_table_targets(database->job->pipeline->table);
+    const bool replaces_nul = database->job->runtime.config->table.nul == TABLE_NUL_REPLACE;
     const char **names = mem_array(rows->table_count, sizeof(*names));
     size_t count = rows_count(rows);
     size_t first = 0;
@@ -85,6 +87,15 @@ static bool batch_tables_init(struct batch_tables *tables, struct database *data
                 !table_gets_emptied(&tables->items[i]) ||
                 postgres_job_find_other(database->postgres, database->job->runtime.config,
                                         tables->items[i].def->id, &tables->items[i].other_job, err);
+        }
+    }
+    for (size_t i = 0; ok && replaces_nul && i < rows->table_count; i++) {
+        struct rows_table *table = &rows->tables[i];
+        struct table_def *def =
+            table->count > 0 ? postgres_tables_peek(&database->tables, table->name) : NULL;
+
+        if (def != NULL) {
+            nul_replace(table, def);
         }
     }
     free((void *)names);

@@ -92,7 +92,7 @@ def test_the_refusal_of_a_zero_character_names_its_column_and_the_way_out(new_ca
     case.until_end()
     reasons = case.rows("SELECT reason FROM set_aside_records ORDER BY offset")
     for column, (reason,) in zip(["body", "document"], reasons, strict=True):
-        assert f"column {column} has U+0000: oncesink-sql(7), batch" in reason
+        assert f"column {column} has U+0000: output.table.nul = replace" in reason
     assert database.rows("SELECT a FROM t") == [("fine",)]
 
 
