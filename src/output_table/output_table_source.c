@@ -186,7 +186,6 @@ void output_table_committed(struct output_table *table)
         struct topic_target *topic = table->targets->topics[i];
 
         for (size_t sign = 0; sign < topic->drift.signs.count; sign++) {
-            const bool is_mysql = drift_is_of_mysql(&topic->drift);
             char *text = source_sign_text(topic, sign);
 
             /* compare leaves such a table out. */
@@ -194,13 +193,10 @@ void output_table_committed(struct output_table *table)
                 log_warning("%s; see oncesink-troubleshooting(7), Signs of drift", text);
             } else {
                 log_warning(
-                    "%s. If %s in PostgreSQL, %s finds the rows that differ. %s", text,
-                    is_mysql ? "the copy is" : "source and copy are",
-                    advice_command("compare").text,
-                    is_mysql ? "A blocking snapshot brings the rows, while an incremental one may "
-                               "skip some; see oncesink-mysql(7)"
-                             : "Otherwise fill the table again from a blocking snapshot of "
-                               "Debezium; see oncesink-troubleshooting(7), Signs of drift");
+                    "%s. From PostgreSQL, MySQL or MariaDB into PostgreSQL, %s finds the rows that "
+                    "differ. Otherwise fill the table again from a blocking snapshot of Debezium; "
+                    "see oncesink-troubleshooting(7), Signs of drift",
+                    text, advice_command("compare").text);
             }
             free(text);
         }

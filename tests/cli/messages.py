@@ -72,7 +72,7 @@ SHARED = {
     "both read the records between": 3, "carries out no rules": 2, "its WAL": 2, "no thread": 2,
     "with a new producer": 2, "the service manager": 3, "has no effect": 5, "should be below": 2,
     "the first batch of this new ledger": 2, "belongs to the value": 2, "is new and empty": 2,
-    "The key counts": 2,
+    "The key counts": 2, "U+0000": 2, "U+FFFD": 2,
 }
 
 STRING = r'"(?:\\.|[^"\\\n])*"'
