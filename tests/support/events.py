@@ -34,11 +34,14 @@ class Table:
     def __init__(self, key=("id",), **fields):
         self.key, self.fields = key, {"id": required(INT), **fields}
 
-    def event(self, *values, op="c", snapshot="false", lsn=None):
-        """(KEY, VALUE) for a row with these values."""
+    def event(self, *values, op="c", snapshot="false", lsn=None, mysql=None):
+        """(KEY, VALUE) for a row with these values. mysql: the source is MySQL's database of this name instead."""
         row, now = dict(zip(self.fields, values, strict=True)), next(CLOCK)
         source = {"connector": "postgresql", "ts_ms": now, "snapshot": snapshot, "db": "shop", "schema": "public",
                   "table": "t", "lsn": lsn or now}
+        if mysql:
+            source = {"connector": "mysql", "ts_ms": now, "snapshot": snapshot, "db": mysql, "table": "t", "server_id": 1,
+                      "file": "log.000001", "pos": 4, "row": 0}
         key = {"schema": struct({name: self.fields[name] for name in self.key}), "payload": {name: row[name] for name in self.key}}
         images = {"before": row, "after": None} if op == "d" else {"before": None, "after": row}
         value = {"schema": struct({"before": struct(self.fields), "after": struct(self.fields)}),
