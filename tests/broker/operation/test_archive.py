@@ -13,6 +13,7 @@ import subprocess
 import pytest
 
 from machine import CHECKOUT
+from one_row import one_row_copied
 from postgres import Postgres
 from secured import USER, SecuredKafka
 from sql_case import Case
@@ -54,8 +55,11 @@ class OldRoot:
         assert ran.returncode == code, ran.stdout
         return ran.stdout
 
-    def run_job(self, settings, option="--until-end", **how):
+    def add_job(self, settings):
         self.add("/home/job.conf", "".join(f"{name} = {value}\n" for name, value in settings.items()))
+
+    def run_job(self, settings, option="--until-end", **how):
+        self.add_job(settings)
         return self.run("oncesinkd", option, "job.conf", **how)
 
 
@@ -142,6 +146,15 @@ def test_an_unknown_ca_is_refused_though_the_builds_folder_has_it(root, secured,
     root.run_job(jobs[library], SSL_CERT_FILE="/home/ca.crt")
 
 
+def test_compare_logs_in_to_mysql_over_tls(root, secured, peer, mysql, mysql_source, database, tmp_path, name):
+    """MySQL 8 needs the plug-in caching_sha2_password."""
+    root.add_job(one_row_copied(peer.at(secured.bootstrap), tmp_path, name, mysql_source, database))
+    compare = "oncesink-recover", "compare", "--strict", "--wait=0", "job.conf"
+    assert "?ssl-ca=FILE" in root.run(*compare, code=78)
+    root.add(CA_FILES["red_hat"], mysql.authority.text("ca.crt"))
+    root.run(*compare)
+
+
 def test_kerberos_gets_the_archives_plug_in(root, secured):
     """The broker offers no Kerberos, so only the loader can tell."""
     said = root.run_job({"job.name": "kerberos", "input.topics": "in", "bootstrap.servers": secured.at("OPEN_SCRAM"),
@@ -171,7 +184,8 @@ def test_it_has_our_librdkafka_a_sound_sqlite_manuals_and_licences(root):
     assert "unpatched" not in said and "narenas:1" in said
     assert tuple(map(int, root.run("sqlite3", "--version").split()[0].split("."))) >= (3, 51, 3)
     root.run("oncesink-simulate", "--help")
-    for pattern in ("oncesinkd.8*", "librdkafka/LICENSES.txt", "yyjson/LICENSE", "openssl/LICENSE*", "gnutls/recipe"):
+    for pattern in ("oncesinkd.8*", "librdkafka/LICENSES.txt", "yyjson/LICENSE", "openssl/LICENSE*", "gnutls/recipe",
+                    "mariadb-connector-c/COPYING.LIB", "mariadb/caching_sha2_password.so"):
         assert list(root.tree.rglob(pattern)), pattern
     assert not list(root.tree.rglob("*readline*"))
 

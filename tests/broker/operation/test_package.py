@@ -3,6 +3,7 @@
 import functools
 import http.server
 import pathlib
+import platform
 import re
 import shutil
 import subprocess
@@ -16,7 +17,10 @@ from dockerfile import BUILD_STAGE, LAST_STAGE, follow, make_context
 from full import in_full_size
 from machine import CHECKOUT, Machine
 from manual import blocks
+from mysql import MySQL
+from one_row import one_row_copied
 from pods import Node, manifest
+from secured import Authority
 from service import SLOWNESS
 
 COUNT = 3000
@@ -87,6 +91,25 @@ def test_it_installs_upgrades_and_goes(package, new_job):
         assert files_of_ours(machine) == old_files | {"/etc/oncesink", "/var/lib/oncesink"}
         assert machine.run("ls /var/lib/oncesink/orders").stdout.split()[0].endswith(".db")
     job.assert_exactly_once(2 * COUNT)
+
+
+@in_full_size
+def test_on_a_bare_debian_compare_logs_in_to_mysql_over_tls(package, topics, database, tmp_path, name):
+    """Installed as in the Dockerfile's last stage."""
+    debian = BareDebian(platform.freedesktop_os_release()["VERSION_CODENAME"], tmp_path)
+    try:
+        shutil.copy(package, debian.path("/tmp"))
+        debian.run(f"apt-get update; apt-get install -y --install-recommends /tmp/{package.name}")
+        with MySQL(authority=Authority(tmp_path / "certificates")) as server:
+            settings = one_row_copied(topics, tmp_path, name, server.create(name), database)
+            debian.path("/etc/oncesink/job.conf").write_text("".join(f"{key} = {value}\n" for key, value in settings.items()))
+            compare = "oncesink-recover compare --strict --wait=0 /etc/oncesink/job.conf"
+            assert "?ssl-ca=FILE" in debian.run(compare, user="oncesink", check=False).stdout
+            shutil.copy(server.authority.path("ca.crt"), debian.path("/usr/local/share/ca-certificates"))
+            debian.run("update-ca-certificates")
+            debian.run(compare, user="oncesink")
+    finally:
+        shutil.rmtree(debian.root)
 
 
 def test_the_dockerfile_gets_every_file_that_the_build_reads(tmp_path):
@@ -173,7 +196,8 @@ def test_a_container_copies(builder, new_job, tmp_path, release):
         debian.run("cd /var/lib/oncesink; oncesinkd --until-end /etc/oncesink/job.conf", user="oncesink")
         assert debian.run("oncesink-recover verify /var/lib/oncesink/*.db").stdout == "sound\n"
         debian.run("command -v sqlite3 tar; ldconfig -p >/tmp/libraries; grep libpq.so.5 /tmp/libraries; "
-                   "grep libcurl.so.4 /tmp/libraries; grep libmicrohttpd.so.12 /tmp/libraries")
+                   "grep libcurl.so.4 /tmp/libraries; grep libmicrohttpd.so.12 /tmp/libraries; "
+                   "grep libmariadb.so.3 /tmp/libraries; grep libmariadb.so.3 $(command -v oncesink-recover)")
         job.assert_exactly_once(COUNT)
         copy_in_a_pod(debian, new_job(), tmp_path)
     finally:
