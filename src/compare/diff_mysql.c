@@ -25,7 +25,7 @@ enum {
 
 static const char UNNAMED[] =
     "no event has named its source table. Start the job with source.database. Flattened events "
-    "need this in the connector, and then a new event: "
+    "need the __debezium headers of a recent connector, this setting there, and then a new event: "
     "transforms.NAME.add.fields=op,db,table,source.ts_ms";
 
 /* ---- the server ---- */
@@ -61,6 +61,7 @@ static bool my_source_ask_facts(struct diff *diff, struct err *err)
     }
     snprintf(facts->identity, SERVER_TEXT_SIZE, "%s", identity);
     snprintf(facts->database, SERVER_TEXT_SIZE, "%s", mysql_client_text(client, 0, DATABASE));
+    snprintf(facts->name, SERVER_TEXT_SIZE, "%s", mysql_client_name(client));
     facts->now_ms = mysql_client_number(client, 0, NOW);
     facts->is_replica |= mysql_client_number(client, 0, IS_READ_ONLY) != 0;
     return true;

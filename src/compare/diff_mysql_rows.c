@@ -42,7 +42,7 @@ static bool piece_send(struct diff *diff, const struct diff_table *table, const 
         const struct mysql_values values = {
             .column = mysql_select_column(&table->mysql, comparison, i),
             .replaces_nul = replaces_nul,
-            .replaces_escapes = replaces_nul && column_type_begins(pair[IN_COPY], "jsonb"),
+            .replaces_escapes = replaces_nul && pair[IN_COPY]->kind == COLUMN_JSON,
             .array = &arrays[i],
             .losses = losses};
 

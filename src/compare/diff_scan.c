@@ -13,8 +13,8 @@
  * An open transaction would hold up the source's migrations. So the source's never waits for the
  * copy. A range that meets a timeout is split, and read again.
  *
- * A source that can't hash its rows (`read_rows` in diff_source.h) is read only once. The first step
- * saves hash and key of each of its rows in a file, and the second step reads that file. */
+ * A source that can't hash its rows (`read_rows` in diff_source.h) is read only once. The first
+ * step saves hash and key of each of its rows in a file, and the second step reads that file. */
 #include "compare/diff_internal.h"
 
 enum {

@@ -1,5 +1,5 @@
-/* The statements that read a table of MySQL. Each literal has its column's type.
- * Otherwise MySQL would compare in another order than the index has, and a piece would skip rows. */
+/* The statements that read a table of MySQL. Each literal has its column's type. Otherwise
+ * MySQL would compare in another order than the index has, and a piece would skip rows. */
 #include "compare/mysql_table.h"
 
 #include "base/strbuf.h"

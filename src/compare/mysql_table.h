@@ -1,4 +1,4 @@
-/* A table of MySQL or MariaDB: the statements that read it, and its values as PostgreSQL takes them.
+/* A table of MySQL or MariaDB: the statements that read it, and its values for PostgreSQL.
  *
  *     mysql_table_add_column… → mysql_table_add_key_part… → mysql_table_define
  *

@@ -29,8 +29,12 @@ static bool table_is_refused(const struct compare *compare, const struct diff_ta
 /* The source's foreign keys that may explain the table's differences; NULL = there are none. */
 static const char *table_cascades(const struct diff_table *table)
 {
-    return table->counts[DIFF_SURPLUS] + table->counts[DIFF_OTHER_VALUES] > 0
-               ? table->relations[IN_SOURCE].cascades
+    const char *rules = table->relations[IN_SOURCE].cascades;
+    bool sets_values = rules != NULL && (strstr(rules, "SET NULL") != NULL ||
+                                         strstr(rules, "UPDATE CASCADE") != NULL);
+
+    return table->counts[DIFF_SURPLUS] > 0 || (sets_values && table->counts[DIFF_OTHER_VALUES] > 0)
+               ? rules
                : NULL;
 }
 
@@ -255,6 +259,7 @@ static void report_others(const struct compare *compare)
              "rows.");
     }
     if (compare->diff->is_mysql && report_count(compare->diff, VERDICT_DIFFERS) > 0) {
+        fprintf(stderr, "oncesink-recover: the source was %s\n", compare->diff->source.name);
         puts("Rows also seem to differ if they come and go, if the connector is behind, or if it "
              "reads another server. If they stay, see oncesink-mysql(7) for a blocking snapshot.");
     }

@@ -83,6 +83,8 @@ def test_it_tells_rows_and_cascades_but_no_values_and_repair_refuses(shop, tmp_p
     child = "CREATE TABLE c (id int PRIMARY KEY, p int {}); INSERT INTO c VALUES (1, 1), (2, 2);"
     shop.fill(PLAIN + child.format(", CONSTRAINT fk FOREIGN KEY (p) REFERENCES t (id) ON DELETE CASCADE"), PLAIN + child.format(""))
     shop.assert_equal()
+    shop.copy.run("UPDATE c SET p = 3 WHERE id = 2")
+    assert shop.compare(2)["c"]["cascades"] is None
     shop.source.run("DELETE FROM t WHERE id = 2; UPDATE t SET v = 'Secret-c' WHERE id = 3; INSERT INTO t VALUES (9, 'secret-y');"
                     "CREATE TABLE unsent AS SELECT 1 id; CREATE TABLE unused (id int);"
                     "CREATE TABLE gone (id int); CREATE VIEW broken AS SELECT id FROM gone; DROP TABLE gone")
@@ -91,6 +93,7 @@ def test_it_tells_rows_and_cascades_but_no_values_and_repair_refuses(shop, tmp_p
     for words in ("3  1 missing, 1 surplus, 1 differ in: v", "missing (9) surplus (2) differ (3)", "it has no topic", "come and go",
                   ".c: cascades may give no events, and the source has `fk` FOREIGN KEY (`p`)", "1 table is unproven"):
         assert words in answer.text, answer
+    assert f"the source was {shop.name} at 127.0.0.1:" in answer.complaint
     samples = prometheus_text.parse((tmp_path / "compare.prom").read_text())
     assert prometheus_text.value(samples, "oncesink_compare_exit_code", job_name=shop.name) == 2
     for more in ((), ("--watch",)):
@@ -207,7 +210,7 @@ KEYS = [
     ("decimal(40,20)", "numeric", [-1, 0, 1, f"1.{'0' * 19}1"]),
     ("int(4) zerofill", "int", [0, 8, 9, 10]),
     ("year", "int", ["0000", 1901, 2000, 2155]),
-    ("enum('z', '1', 'it''s, a', 'a')", "text", ["z", "1", "it's, a", "a"]),
+    ("enum('z', '1', 'it''s, a', '', 'a')", "text", ["z", "1", "it's, a", "", "a"]),
     ("varbinary(4)", "bytea", [b"", b"\0", b"\0\0", b" ", b"\xff"]),
     ("binary(2)", "bytea", [b"\0\0", b"a\0", b"A ", b"\xff\xfe"]),
     ("date", "date", ["0001-01-01", "1969-12-31", "2026-01-01", "9999-12-31"]),
@@ -352,5 +355,5 @@ def test_flattened_events_work_with_the_printed_fields(shop):
     shop.publish({"t": ({"id": 1}, row)})
     answer = shop.recover("compare")
     assert answer.code == 78 and "add.fields=op,db,table,source.ts_ms" in answer.complaint, answer
-    shop.publish({"t": ({"id": 1}, {**row, "__op": "u", "__db": shop.name, "__table": "t", "__source_ts_ms": 1000})})
+    shop.publish({"t": ({"id": 1}, {**row, "__op": "u", "__db": shop.name, "__table": "t", "__source_ts_ms": 2 ** 42})})
     shop.assert_equal()
