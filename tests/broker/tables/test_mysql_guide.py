@@ -12,7 +12,6 @@ import re
 import shlex
 import subprocess
 import threading
-import time
 import zlib
 
 import pytest
@@ -78,7 +77,7 @@ class Shop:
     def blocks(self, heading):
         def localized(text):
             text = re.sub(r"(?<!io\.)\b(shop|copy|cdc|debezium|reader|loader)\b", rf"{self.name}_\1", text)
-            text = text.replace("${file:", f"${{file:{self.folder}/")
+            text = text.replace("${file:./", f"${{file:{self.folder}/")
             return re.sub("localhost:9092|localhost/|localhost|3306", lambda found: addresses[found[0]], text)
         addresses = {"localhost:9092": self.connect.topics.bootstrap, "localhost/": f"127.0.0.1:{self.postgres.port}/",
                      "localhost": "127.0.0.1", "3306": str(self.mysql.port)}
