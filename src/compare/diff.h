@@ -139,10 +139,12 @@ bool diff_source_has_row(struct diff *diff, const char *row);
 MUST_CHECK bool diff_ask_offsets(struct diff *diff, struct shared_offsets *offsets,
                                  struct err *err);
 
-/* Before the first look. Gives the entries that match no column, with commas between: those of
- * source.exclude.columns for IN_SOURCE, and of output.table.exclude for IN_COPY. The first may
- * forbid a repair (comparison_refusal). ERR_DECISION: it forbids reading MySQL. */
-MUST_CHECK bool diff_check_exclusions(struct diff *diff, struct buffer strays[TABLE_SIDES],
+/* source.exclude.columns, output.table.exclude and output.table.include */
+enum { STRAYS_OF_SOURCE, STRAYS_OF_EXCLUDE, STRAYS_OF_INCLUDE, STRAY_LISTS };
+
+/* Before the first look. Gives each list's entries that match no column, with commas between. The
+ * first list may forbid a repair (comparison_refusal). ERR_DECISION: it forbids reading MySQL. */
+MUST_CHECK bool diff_check_exclusions(struct diff *diff, struct buffer strays[STRAY_LISTS],
                                       struct err *err);
 
 /* *has_candidates_out: the second look is needed. */

@@ -3,7 +3,7 @@
  * whose column only the copy has isn't mistyped: the source has dropped that column.
  *
  * Only source.exclude.columns forbids a repair. What output.table.exclude misses, the job writes,
- * too. */
+ * too. output.table.include is checked in the same way. */
 #include "compare/diff_internal.h"
 
 #include "base/strbuf.h"
@@ -96,7 +96,7 @@ static bool source_entries_check(struct diff *diff, struct buffer *strays, struc
     return ok;
 }
 
-/* ---- output.table.exclude ---- */
+/* ---- output.table.exclude and include ---- */
 
 static char *mapping_entry_field(const struct diff *diff, const struct diff_table *table,
                                  const char *entry)
@@ -154,9 +154,10 @@ static void mapping_search_take(void *arg, const struct source_column *column)
     free(guess);
 }
 
-static bool mapping_entries_check(struct diff *diff, struct buffer *strays, struct err *err)
+static bool mapping_entries_check(struct diff *diff, const char *list, struct buffer *strays,
+                                  struct err *err)
 {
-    struct strlist entries = config_mapping_entries(diff->config->table.exclude);
+    struct strlist entries = config_mapping_entries(list);
     bool ok = true;
 
     for (size_t i = 0; ok && i < entries.count; i++) {
@@ -177,11 +178,14 @@ static bool mapping_entries_check(struct diff *diff, struct buffer *strays, stru
     return ok;
 }
 
-bool diff_check_exclusions(struct diff *diff, struct buffer strays[TABLE_SIDES], struct err *err)
+bool diff_check_exclusions(struct diff *diff, struct buffer strays[STRAY_LISTS], struct err *err)
 {
     diff->has_unknown_exclusion = false;
     return diff_reach(diff, err) &&
            (diff->config->source_excluded == NULL ||
-            source_entries_check(diff, &strays[IN_SOURCE], err)) &&
-           mapping_entries_check(diff, &strays[IN_COPY], err);
+            source_entries_check(diff, &strays[STRAYS_OF_SOURCE], err)) &&
+           mapping_entries_check(diff, diff->config->table.exclude, &strays[STRAYS_OF_EXCLUDE],
+                                 err) &&
+           mapping_entries_check(diff, diff->config->table.include, &strays[STRAYS_OF_INCLUDE],
+                                 err);
 }

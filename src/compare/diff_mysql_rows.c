@@ -42,7 +42,7 @@ static bool piece_send(struct diff *diff, const struct diff_table *table, const 
         const struct mysql_values values = {
             .column = mysql_select_column(&table->mysql, comparison, i),
             .replaces_nul = replaces_nul,
-            .replaces_escapes = replaces_nul && pair[IN_COPY]->kind == COLUMN_JSON,
+            .replaces_escapes = replaces_nul && column_type_begins(pair[IN_COPY], "jsonb"),
             .array = &arrays[i],
             .losses = losses};
 
@@ -104,6 +104,24 @@ static bool reading_refuse(struct reading *reading, const char *why, struct err 
     return false;
 }
 
+/* As mysql_select_note_label, if that part of the key is an enum. */
+static bool reading_note_label(struct reading *reading, int row, size_t part)
+{
+    const struct mysql_client *client = reading->diff->mysql;
+    const struct comparison *comparison = &reading->table->comparison;
+    struct mysql_table *table = &reading->table->mysql;
+    struct mysql_column *column = &table->columns[reading->key->columns[part]];
+
+    for (size_t i = 0; column->kind == MYSQL_ENUM && i < comparison->key_count; i++) {
+        if (mysql_select_column(table, comparison, i) == column) {
+            return mysql_select_note_label(
+                column, mysql_client_text(client, row, (int)i),
+                mysql_client_number(client, row, (int)(comparison->count + part)));
+        }
+    }
+    return true;
+}
+
 /* Moves behind the piece's last row. Each row's key is checked: if a look didn't find a row that
  * the copy lacks, that row would seem to be deleted, and the table equal. */
 static bool reading_advance(struct reading *reading, struct err *err)
@@ -121,10 +139,11 @@ static bool reading_advance(struct reading *reading, struct err *err)
 
             position[i] =
                 mysql_client_value(client, row, (int)(table->comparison.count + i), &size);
-            if (!mysql_select_can_find(&table->mysql.columns[key->columns[i]], position[i], size)) {
+            if (!mysql_select_can_find(&table->mysql.columns[key->columns[i]], position[i], size) ||
+                !reading_note_label(reading, row, i)) {
                 return reading_refuse(reading,
                                       "a key has a zero date, a control character, or a value "
-                                      "that is invalid for its column",
+                                      "that is invalid or ambiguous for its column",
                                       err);
             }
         }

@@ -96,11 +96,14 @@ static const char EXACT_REAL[] =
     "CASE WHEN abs(@) NOT BETWEEN 1e-45 AND 3.4028235e38 THEN @::text "
     "WHEN @ IN (@::real::float8, @::real::text::float8) THEN @::real::text ELSE '~' || @::text END";
 static const char FLOAT_DIGITS[] = "@::text::numeric::text";
-/* MySQL's document has 10000000.0 where its binlog gives 10000000. Here @ is a document's form. */
+/* MySQL's document has 10000000.0 where its binlog gives 10000000. It also has blanks, which
+ * remain if jsonb refuses it. Here @ is a document's form. */
 static const char SHORT_NUMBERS[] =
     "(SELECT CASE WHEN doc ~ $$[.][0-9]*0\\M$$ THEN regexp_replace(doc, "
     "$$(\"(?:[^\"\\\\]|\\\\.)*\")|([.][0-9]*[1-9])0+\\M|[.]0+\\M$$, $$\\1\\2$$, 'g') ELSE doc END "
-    "FROM (SELECT (@) COLLATE \"C\" OFFSET 0) whole (doc))";
+    "FROM (SELECT CASE WHEN strpos(form, $$\\u0000$$) > 0 THEN regexp_replace(form, "
+    "$$(\"(?:[^\"\\\\]|\\\\.)*\")|([,:]) +$$, $$\\1\\2$$, 'g') ELSE form END "
+    "FROM (SELECT (@) COLLATE \"C\" OFFSET 0) given (form) OFFSET 0) whole (doc))";
 
 /* NULL patterns: the two types can't be compared. */
 struct forms {

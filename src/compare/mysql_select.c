@@ -44,7 +44,8 @@ static void select_add_position(const struct mysql_column *column, struct buffer
         strbuf_add(sql, ", nullif(t.%s + 0, 0)", name);
     } else if (column->kind == MYSQL_BYTES) {
         strbuf_add(sql, ", concat('\\\\x', hex(t.%s))", name);
-    } else if (column->charset[0] != '\0' && strncmp(column->charset, "utf", 3) != 0) {
+    } else if (column->charset[0] != '\0' && strncmp(column->charset, "utf", 3) != 0 &&
+               strcmp(column->charset, "ucs2") != 0) {
         strbuf_add(
             sql, ", if(hex(convert(convert(t.%s USING utf8mb4) USING %s)) = hex(t.%s), t.%s, NULL)",
             name, column->charset, name, name);
@@ -148,6 +149,31 @@ bool mysql_select_can_find(const struct mysql_column *column, const char *text, 
     return !mysql_value_is_zero_date(column, text, size);
 }
 
+/* 0 = it isn't known. */
+static int column_label_number(const struct mysql_column *column, const char *label)
+{
+    for (int number = 1; column->labels != NULL && number <= column->size; number++) {
+        if (column->labels[number] != NULL && strcmp(column->labels[number], label) == 0) {
+            return number;
+        }
+    }
+    return 0;
+}
+
+bool mysql_select_note_label(struct mysql_column *column, const char *label, int64_t number)
+{
+    if (number < 1 || number > column->size) {
+        return true; /* the table was altered meanwhile, which the scan's end tells */
+    }
+    if (column->labels == NULL) {
+        column->labels = mem_array((size_t)column->size + 1, sizeof(*column->labels));
+    }
+    if (column->labels[number] == NULL && column_label_number(column, label) == 0) {
+        column->labels[number] = mem_text(label);
+    }
+    return column->labels[number] != NULL;
+}
+
 /* ---- conditions ---- */
 
 /* `sign`: '<', '=' or '>'. For an enum, MySQL uses the index only with a list. */
@@ -215,10 +241,15 @@ void mysql_select_at(const struct mysql_table *table, const struct comparison *c
     for (size_t i = 0; i < comparison->key_count; i++) {
         const struct mysql_column *column = mysql_select_column(table, comparison, i);
         char *form = array_take_item(&candidate);
+        int number = column_label_number(column, form);
 
         if (table_key_has(comparison->source_key, (size_t)(column - table->columns))) {
             strbuf_list(where, between, "t.%s = ", column->sql_name);
-            select_add_literal(column, form, where);
+            if (number > 0) {
+                strbuf_add(where, "%d", number);
+            } else {
+                select_add_literal(column, form, where);
+            }
             between = " AND ";
         }
         free(form);

@@ -39,6 +39,10 @@ void mysql_table_deinit(struct mysql_table *table)
         free(table->columns[i].sql_name);
         free(table->columns[i].type);
         free(table->columns[i].charset);
+        for (int at = 0; table->columns[i].labels != NULL && at <= table->columns[i].size; at++) {
+            free(table->columns[i].labels[at]);
+        }
+        free(table->columns[i].labels);
     }
     for (size_t i = 0; i < table->key_count; i++) {
         free(table->keys[i].name);

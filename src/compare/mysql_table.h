@@ -37,6 +37,7 @@ struct mysql_column {
     enum mysql_kind kind;
     int size; /* the count of its bits, or of an enum's labels */
     bool is_required;
+    char **labels; /* NULL, or by their numbers: those of mysql_select_note_label */
 };
 
 enum { MYSQL_KEY_PARTS_MAX = 32 };
@@ -93,6 +94,10 @@ char *mysql_select(const struct mysql_table *table, const struct comparison *com
 /* False: no literal is sure to find this part of a position again. `text` may be NULL. */
 bool mysql_select_can_find(const struct mysql_column *column, const char *text, size_t size);
 
+/* Lets mysql_select_at ask for an enum's label by its number: in enum('a', 'A'), the index takes
+ * 'A' for the first. False: the label has had another number, too. */
+bool mysql_select_note_label(struct mysql_column *column, const char *label, int64_t number);
+
 /* Adds the condition for the rows behind the position. */
 void mysql_select_after(const struct mysql_table *table, const struct mysql_key *key,
                         const char *const *position, struct buffer *where);
@@ -116,7 +121,7 @@ struct known_losses {
 struct mysql_values {
     const struct mysql_column *column;
     bool replaces_nul;     /* output.table.nul = replace */
-    bool replaces_escapes; /* … also where JSON spells it \u0000 */
+    bool replaces_escapes; /* … also where JSON spells it \u0000, for a jsonb */
     struct buffer *array;
     struct known_losses *losses;
 };

@@ -61,11 +61,31 @@ static void values_put_replaced(const struct mysql_values *values, const char *t
     values->losses->nul_values += has_nul ? 1 : 0;
 }
 
+static bool json_has_name_with(const char *json, const char *part)
+{
+    while ((json = strcasestr(json, part)) != NULL) {
+        while (*json != '\0' && *json != '"') {
+            json += json[0] == '\\' && json[1] != '\0' ? 2 : 1;
+        }
+        if (*json == '"' && json[1 + strspn(json + 1, " \t\r\n")] == ':') {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* True: the replacement may give two members one name, and jsonb would keep only one of them. */
+static bool json_may_lose_member(const char *json)
+{
+    return json_has_name_with(json, NUL_ESCAPE) &&
+           (json_has_name_with(json, REPLACEMENT) || json_has_name_with(json, "\\ufffd"));
+}
+
 static void values_put_text(const struct mysql_values *values, const char *text, size_t size)
 {
     if (strlen(text) == size && !(values->replaces_escapes && strstr(text, NUL_ESCAPE) != NULL)) {
         buffer_put(values->array, text, size);
-    } else if (values->replaces_nul) {
+    } else if (values->replaces_nul && !(values->replaces_escapes && json_may_lose_member(text))) {
         values_put_replaced(values, text, size);
     } else { /* No copy has this value. Its stand-in must differ, too, and be valid JSON. */
         strbuf_add(values->array, "\"U+0000 in %" PRIx64 "\"", hash_bytes(text, size));

@@ -207,16 +207,17 @@ static bool compare_count_records(struct compare *compare, int sign, struct err 
 
 static bool compare_check_exclusions(struct compare *compare, struct err *err)
 {
-    struct buffer strays[TABLE_SIDES] = {0};
+    static const char *const SETTINGS[STRAY_LISTS] = {
+        "source.exclude.columns", "output.table.exclude", "output.table.include"};
+    struct buffer strays[STRAY_LISTS] = {0};
     bool ok = diff_check_exclusions(compare->diff, strays, err);
 
-    for (enum table_side side = 0; side < TABLE_SIDES; side++) {
-        if (strays[side].size > 0) {
+    for (size_t i = 0; i < STRAY_LISTS; i++) {
+        if (strays[i].size > 0) {
             fprintf(stderr, "warning: in %s, these match no column of a source table: %s\n",
-                    side == IN_SOURCE ? "source.exclude.columns" : "output.table.exclude",
-                    strays[side].at);
+                    SETTINGS[i], strays[i].at);
         }
-        buffer_deinit(&strays[side]);
+        buffer_deinit(&strays[i]);
     }
     return ok;
 }

@@ -22,6 +22,10 @@ def ask(address, *statements, password="", code=0, **environment):
     return ran.stdout
 
 
+def no_time_limit(shop):
+    return "SET @@max_execution_time = 0" if isinstance(shop.server, MySQL) else "SET @@max_statement_time = 0"
+
+
 @pytest.fixture
 def shop(mysql_source, name):
     mysql_source.add_user(name, PASSWORD)
@@ -91,7 +95,8 @@ def test_values_come_raw_whatever_the_server_presets(shop, name):
     ("SELECT 1, repeat('x', 3000000)", "75 size", "too large"),
     ("KILL connection_id()", "75 none", "MySQL")])
 def test_a_failed_statement_tells_its_kind_and_the_next_one_works(shop, ca, statement, begin, words):
-    failure, row = ask(shop.url(query=f"ssl-ca={ca}"), statement, "SELECT count(*), 1 FROM t").splitlines()
+    first = "DO 0" if begin == "75 time" else no_time_limit(shop)
+    failure, row = ask(shop.url(query=f"ssl-ca={ca}"), first, statement, "SELECT count(*), 1 FROM t").splitlines()
     assert failure.startswith(begin) and words in failure and row == "10|1"
 
 
@@ -99,8 +104,7 @@ def test_it_does_not_wait_for_a_locked_table(shop):
     with subprocess.Popen([*shop.server.client(), shop.name], stdin=subprocess.PIPE, bufsize=0) as holder:
         holder.stdin.write(b"LOCK TABLES t WRITE;\n")
         wait_until(lambda: shop.run(f"SHOW OPEN TABLES FROM {shop.name} WHERE In_use > 0"))
-        assert ask(shop.url(), "SET @@max_execution_time = 0" if isinstance(shop.server, MySQL) else "SET @@max_statement_time = 0",
-                   "SELECT id, id FROM t").startswith("75 lock")
+        assert ask(shop.url(), no_time_limit(shop), "SELECT id, id FROM t").startswith("75 lock")
 
 
 def test_no_program_is_linked_with_the_library_and_the_daemon_cannot_load_it():

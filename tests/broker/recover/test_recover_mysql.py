@@ -11,6 +11,7 @@ from comparing import Drift, counts
 from full import in_full_size
 from mysql import MariaDB
 from mysql_tables import TYPES
+from relay import relayed
 from service import program
 from sql_case import encoded
 
@@ -195,6 +196,33 @@ def test_known_losses_are_counted_and_never_hide_a_key(shop):
     assert "equal; 2 zero dates taken as NULL or 1970; 2 values with U+0000" in shop.recover("compare").text
 
 
+def test_only_jsonb_has_the_escape_replaced_and_a_lost_member_differs(shop):
+    kept = r'["\u0000",1,"a, b"]'
+    cases = [("json", r'["\u0000", 1, "a, b"]', kept), ("text", r'["\u0000", 1, "a, b"]', kept),
+             ("jsonb", r'{"a\u0000": "\ufffd"}', r'{"a\ufffd": "\ufffd"}'),
+             ("json", r'["\u0000", 1, "a,b"]', kept), ("json", r'["\u0000"]', r'["\ufffd"]'),
+             ("jsonb", r'{"a\u0000": 1, "a\uFFFD" : 2}', r'{"a\ufffd": 2}'), ("jsonb", '{"a\\u0000": 1, "a\ufffd": 2}', r'{"a\ufffd": 2}')]
+    copies, values, texts = zip(*cases, strict=True)
+    shop.set(output__table__nul="replace")
+    shop.fill("SET sql_mode = NO_BACKSLASH_ESCAPES;\n" + columns_of(["json"] * len(cases)) + row_of(1, (f"'{value}'" for value in values)),
+              columns_of(copies) + row_of(1, (f"'{text}'" for text in texts)))
+    assert shop.compare(2)["t"]["differ_in"] == ["c1"] * shop.is_mariadb + ["c3", "c4", "c5", "c6"]     # MariaDB's JSON is a text
+
+
+def test_labels_that_the_collation_takes_as_equal_hide_no_row(shop):
+    shop.fill("CREATE TABLE t (k enum('a', 'A') PRIMARY KEY); INSERT INTO t VALUES (2);"
+              "CREATE TABLE twice (k enum('a', 'a') PRIMARY KEY); INSERT INTO twice VALUES (1), (2)",
+              "CREATE TABLE t (k text PRIMARY KEY); CREATE TABLE twice (k text PRIMARY KEY); INSERT INTO twice VALUES ('a')")
+    tables = shop.compare(2)
+    assert tables["t"]["missing_examples"] == ["(A)"] and "ambiguous" in tables["twice"]["why"]
+
+
+def test_a_mistyped_entry_of_include_gives_a_warning(shop):
+    shop.set(output__table__include="id, vv")
+    shop.fill(PLAIN)
+    assert "in output.table.include, these match no column of a source table: vv\n" in shop.recover("compare").complaint
+
+
 def test_what_postgresql_cannot_read_is_unproven(shop):
     shop.fill("SET sql_mode = ALLOW_INVALID_DATES; CREATE TABLE t (id int PRIMARY KEY, v date); INSERT INTO t VALUES (1, '1987-02-31');"
               f"CREATE TABLE u (id int PRIMARY KEY, v {'inet6' if shop.is_mariadb else 'blob'})",
@@ -219,7 +247,7 @@ KEYS = [
     ("time(1)", "interval", ["-838:59:59", "-00:00:00.5", "99:00:00", "100:00:00"]),
     ("char(5)", "text", [word.strip() for word in WORDS]),
     *((f"varchar(9) COLLATE {collation}", "text", WORDS + ["🙂", "🙁", "a\t"]) for collation in ("utf8mb4_general_ci", "utf8mb4_bin", "utf16_czech_ci")),
-    *((f"varchar(9) COLLATE {collation}", "text", WORDS) for collation in ("latin1_german2_ci", "utf8mb3_unicode_ci")),
+    *((f"varchar(9) COLLATE {collation}", "text", WORDS) for collation in ("latin1_german2_ci", "ucs2_general_ci", "utf8mb3_unicode_ci")),
 ]
 MARIADB_KEYS = [("varchar(9) COLLATE utf8mb4_uca1400_nopad_ai_ci", "text", WORDS),
                 ("uuid", "uuid", [f"{n}0000000-0000-1000-8000-{9 - n}00000000000" for n in range(4)])]
@@ -276,7 +304,15 @@ def wide_rows(shop, count):
               "UPDATE t SET v = repeat('x', 6000000)::bytea WHERE id = 99")
 
 
-def test_pieces_shrink_for_wide_rows(shop):
+@pytest.fixture
+def no_time_limit(shop):
+    """A loaded machine needs more than the 1.5 s of a SELECT for a wide row."""
+    with relayed(shop.source.address, lambda chunk: chunk[:-4] + b"0000" if b"lock_wait_timeout" in chunk else chunk) as address:
+        shop.set(source__database=address)
+        yield
+
+
+def test_pieces_shrink_for_wide_rows(shop, no_time_limit):
     wide_rows(shop, 3)
     assert counts(shop.compare(2)["t"]) == (0, 0, 2)
     shop.source.run("UPDATE t SET v = repeat('x', 7000000) WHERE id = 0")
@@ -284,7 +320,7 @@ def test_pieces_shrink_for_wide_rows(shop):
 
 
 @in_full_size
-def test_wide_rows_take_less_than_64_mib(shop):
+def test_wide_rows_take_less_than_64_mib(shop, no_time_limit):
     if re.search(b"lib[at]san", Path(program("oncesink-recover")).read_bytes()):
         pytest.skip("a sanitizer has memory of its own")
     wide_rows(shop, 20)
@@ -355,5 +391,6 @@ def test_flattened_events_work_with_the_printed_fields(shop):
     shop.publish({"t": ({"id": 1}, row)})
     answer = shop.recover("compare")
     assert answer.code == 78 and "add.fields=op,db,table,source.ts_ms" in answer.complaint, answer
+    assert "missing or empty" in answer.complaint
     shop.publish({"t": ({"id": 1}, {**row, "__op": "u", "__db": shop.name, "__table": "t", "__source_ts_ms": 2 ** 42})})
     shop.assert_equal()

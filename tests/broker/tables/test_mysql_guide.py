@@ -23,6 +23,7 @@ from manual import blocks, resembles
 from mysql import MariaDB
 from postgres import postgres_program
 from recover import recover
+from relay import relayed
 from service import Service, wait_until
 
 GUIDE = "oncesink-mysql.7"
@@ -262,13 +263,15 @@ def test_a_table_with_rows_but_no_topic_is_unproven(shop):
 
 
 def test_an_alter_goes_through_while_the_scan_waits_for_the_copy(shop):
-    orders = f"{shop.source.name}.orders"
-    with concurrent.futures.ThreadPoolExecutor() as pool:
-        with shop.copy.holding(f"LOCK TABLE {orders}"):
-            answer = pool.submit(shop.compare, code=75)
-            shop.copy.await_rows(f"SELECT count(*) FROM pg_locks WHERE relation = '{orders}'::regclass AND NOT granted", [(1,)])
-            shop.source.run("SET lock_wait_timeout = 2; ALTER TABLE orders MODIFY total decimal(14,2)")
-        assert "orders" in answer.result().complaint
+    altered = []
+
+    def alter_at_the_first_piece(chunk):
+        if b"unnest($1::text[])" in chunk and not altered:
+            altered.append(shop.source.run("SET lock_wait_timeout = 60; ALTER TABLE orders MODIFY total decimal(14,2)"))
+        return chunk
+    with relayed(shop.job.settings["output.database"], alter_at_the_first_piece) as address:
+        answer = shop.compare("--table", f"{shop.source.name}.orders", code=75, settings={"output.database": address})
+    assert altered and "altered meanwhile" in answer.complaint, answer
     shop.compare(code=0)
 
 
