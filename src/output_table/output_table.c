@@ -245,9 +245,9 @@ static bool table_run_write(struct table_run *table_run, struct target *target, 
         return true;
     }
     if (target->def->dialect->is_ledger) {
-        return sqlite_table_pad_times(table_run->sqlite, table_run_topic(table_run, record),
-                                      &table_run->row, err) &&
-               sqlite_table_add(table_run->sqlite, target, input, &table_run->row, is_one_partition,
+        sqlite_table_pad_times(table_run->sqlite, table_run_topic(table_run, record),
+                               &table_run->row);
+        return sqlite_table_add(table_run->sqlite, target, input, &table_run->row, is_one_partition,
                                 err);
     }
     fk_order_add(&table_run->fk_order, target, &table_run->row,

@@ -95,7 +95,8 @@ static bool writer_explain_zero(struct postgres_writer *writer, struct bytes lin
         char flag;
         struct bytes value = postgres_writer_take_value(writer, &writer->maps[i], &line, &flag);
 
-        if (column != NULL && value.size > 0 && (!is_in_json || column->kind == COLUMN_JSON) &&
+        if (column != NULL && value.size > 0 &&
+            (!is_in_json || column_type_begins(column, "jsonb")) &&
             memmem(value.at, (size_t)value.size, zero.at, (size_t)zero.size) != NULL) {
             snprintf(err->text + strlen(err->text), sizeof(err->text) - strlen(err->text),
                      " (column %s %s)", column->name, writer_zero_advice(writer, i, value));

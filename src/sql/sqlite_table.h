@@ -57,10 +57,9 @@ void sqlite_tables_end_run(struct sqlite_tables *tables);
 
 /* ---- sqlite_table_times.c ---- */
 
-/* Before sqlite_table_add: gives Debezium's timestamps one spelling where they find the row. */
-MUST_CHECK bool sqlite_table_pad_times(const struct sqlite_tables *tables,
-                                       const struct topic_target *topic, struct row *row,
-                                       struct err *err);
+/* Before sqlite_table_add: gives MySQL's timestamps one spelling, or warns that they have two. */
+void sqlite_table_pad_times(const struct sqlite_tables *tables, const struct topic_target *topic,
+                            struct row *row);
 
 /* ---- sqlite_table_sort.c ---- */
 

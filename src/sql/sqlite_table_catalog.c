@@ -215,6 +215,7 @@ bool sqlite_table_describe(struct sqlite_tables *tables, const char *table,
         ok = user_sql_check_name(table, false, err) && catalog_read(tables, table, &def, err);
     }
     if (def != NULL) {
+        def->pads_times = text != NULL && strstr(text, DDL_PADS_TIMES) != NULL;
         def->has_whole_keys = catalog_has_whole_keys(ledger, def);
         def->may_replace_columns =
             !sqlite_table_is_in_text(tables->sql, table) &&

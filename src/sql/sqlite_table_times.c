@@ -1,8 +1,7 @@
 /* Debezium spells one timestamp of MySQL in two ways: 10:00:00.12Z in a snapshot, and 10:00:00.120Z
- * from the binlog. SQLite compares texts, so a change would miss its row. A time that finds a row
- * is therefore padded to six digits of a second, which also sort rightly.
- *
- * Release 0.6 stored the times as they came. A column that has shorter ones gets more of them. */
+ * from the binlog. SQLite compares texts, so a change would miss its row. A table that is created
+ * from such events therefore has DDL_PADS_TIMES in its declaration. Its times get six digits of a
+ * second, in all columns, so that joins work. Any other table gets them as they come. */
 #include "sql/sqlite_table_internal.h"
 
 #include "base/strbuf.h"
@@ -12,7 +11,6 @@
 enum {
     SECONDS_SIZE = sizeof("2026-12-24T13:45:00") - 1,
     PADDED_SIZE = sizeof("2026-12-24T13:45:00.000000Z") - 1,
-    SAMPLE_ROWS = 1000,
 };
 
 #define TIME_PATTERN "[0-9][0-9][0-9][0-9]-*T??:??:??*Z"
@@ -35,91 +33,59 @@ static void cell_pad_time(struct cell *cell)
     cell->text = (struct bytes){.at = cell->room.at, .size = PADDED_SIZE};
 }
 
-/* The topic's description tells, and not the record: a tombstone may have no schema. */
-static bool column_gets_instants(const struct sqlite_tables *tables,
-                                 const struct topic_target *topic, const struct column *column)
+/* In a table that doesn't pad: only the binlog's spelling has a fraction that ends in a zero. */
+static bool time_may_miss(const struct table_def *def, struct bytes time)
 {
-    const struct source_field *field =
-        row_source_field(&topic->drift.source, topic->target->def, column);
-
-    return (field != NULL && field->kind == FIELD_INSTANT) ||
-           (column->kind == COLUMN_TIMESTAMP &&
-            tables->targets->config->table.types == TABLE_TYPES_DEBEZIUM);
+    return def->pads_times ? time.size < PADDED_SIZE
+                           : time.at[SECONDS_SIZE] == '.' && time.at[time.size - 2] == '0';
 }
 
-static bool column_learn_times(const struct sqlite_tables *tables, const struct table_def *def,
-                               struct column *column, struct err *err)
+static void warn_of_spelling(const struct table_def *def, struct column *column, struct bytes time)
 {
-    char *text = mem_print("SELECT 1 FROM (SELECT %s AS at FROM %s WHERE %s NOT NULL LIMIT %d) "
-                           "WHERE length(at) < %d AND at GLOB '" TIME_PATTERN "'",
-                           column->sql_name, def->name, column->sql_name, SAMPLE_ROWS, PADDED_SIZE);
-    sqlite3_stmt *query = NULL;
-    int code = sqlite3_prepare_v2(tables->sql->ledger->db, text, -1, &query, NULL);
-    bool ok;
-
-    if (code == SQLITE_OK) {
-        code = sqlite3_step(query);
-    }
-    ok = code == SQLITE_ROW || code == SQLITE_DONE ||
-         user_sql_error(tables->sql, ERR_CONTENT, (struct sql_piece){0}, err);
-    if (ok) {
-        column->times = code == SQLITE_ROW ? TIMES_AS_SENT : TIMES_PADDED;
-    }
-    sqlite3_finalize(query);
-    free(text);
-    return ok;
-}
-
-/* Only the binlog's spelling has a fraction that ends in a zero. */
-static void warn_of_spelling(const struct topic_target *topic, struct column *column,
-                             struct bytes time)
-{
-    const struct table_def *def = topic->target->def;
-
-    if (time.at[SECONDS_SIZE] == '.' && time.at[time.size - 2] == '0' &&
-        drift_is_of_mysql(&topic->drift) && warn_once(&column->warned, WARN_OF_SPELLING)) {
+    if (time_may_miss(def, time) && warn_once(&column->warned, WARN_OF_SPELLING)) {
         copy_warning_add(def->warnings, COPY_WRONG_KEY,
-                         "%s: the column %s gets %s, which a snapshot spells without the last "
-                         "zeros. So a change may miss its row. A new table gets one spelling, if "
-                         "the events have schemas",
+                         "%s: the column %s gets %s, but its row may have another spelling of "
+                         "that time. So a change may miss its row. For one spelling, let a new "
+                         "job create the table (output.create.tables), from events with schemas",
                          def->name, column->name, time.at);
     }
 }
 
-static bool cells_pad_times(const struct sqlite_tables *tables, const struct topic_target *topic,
-                            const struct table_key *key, struct cell *cells, struct err *err)
+/* The topic's description tells the type, and not the record: a tombstone may have no schema. */
+static void cells_pad_times(const struct sqlite_tables *tables, const struct topic_target *topic,
+                            const struct table_key *key, struct cell *cells)
+{
+    const struct table_def *def = topic->target->def;
+    const bool has_key_setting = tables->targets->config->table.key == TABLE_KEY_KEY;
+
+    for (size_t i = 0; i < def->count; i++) {
+        const bool finds_row = key != NULL ? table_key_has(key, i) : has_key_setting;
+        const struct source_field *field;
+        enum field_kind kind;
+
+        if (!(def->pads_times || finds_row) || !cell_is_time(&cells[i])) {
+            continue;
+        }
+        field = row_source_field(&topic->drift.source, def, &def->columns[i]);
+        kind = field != NULL ? field->kind : FIELD_ANY;
+        if (def->pads_times && kind == FIELD_INSTANT) {
+            cell_pad_time(&cells[i]);
+        } else if (finds_row && (kind == FIELD_INSTANT || kind == FIELD_ANY)) {
+            warn_of_spelling(def, &def->columns[i], cells[i].text);
+        }
+    }
+}
+
+void sqlite_table_pad_times(const struct sqlite_tables *tables, const struct topic_target *topic,
+                            struct row *row)
 {
     const struct table_def *def = topic->target->def;
 
-    for (size_t i = 0; i < (key != NULL ? key->count : def->count); i++) {
-        const size_t index = key != NULL ? key->columns[i] : i;
-        struct column *column = &def->columns[index];
-
-        if (!cell_is_time(&cells[index])) {
-            continue;
-        }
-        if (column->times == TIMES_UNKNOWN && column_gets_instants(tables, topic, column) &&
-            !column_learn_times(tables, def, column, err)) {
-            return false;
-        }
-        if (column->times == TIMES_PADDED) {
-            cell_pad_time(&cells[index]);
-        } else {
-            warn_of_spelling(topic, column, cells[index].text);
-        }
+    if (def->is_appended || !(def->pads_times || drift_is_of_mysql(&topic->drift))) {
+        return;
     }
-    return true;
-}
-
-bool sqlite_table_pad_times(const struct sqlite_tables *tables, const struct topic_target *topic,
-                            struct row *row, struct err *err)
-{
-    const bool has_others = row->op == ROW_MOVE || row->op == ROW_REPLACE;
-
-    if (topic->target->def->is_appended || topic->target->def->release != RELEASE_NONE ||
-        (row->key == NULL && tables->targets->config->table.key != TABLE_KEY_KEY)) {
-        return true;
+    cells_pad_times(tables, topic, row->key, row->cells);
+    if (row->op == ROW_MOVE || row->op == ROW_REPLACE) {
+        cells_pad_times(tables, topic, row->key, row->others);
     }
-    return cells_pad_times(tables, topic, row->key, row->cells, err) &&
-           (!has_others || cells_pad_times(tables, topic, row->key, row->others, err));
 }

@@ -122,9 +122,28 @@ static bool column_is_for(const struct table_def *def, const struct column *colu
     return other.kind == column->kind;
 }
 
+/* MySQL's boolean is a tinyint. Debezium calls it boolean after the statement that adds it, and
+ * int16 after a snapshot. So there is no migration whose USING clause would serve. */
+static void alter_add_tinyint(struct alter *alter, const struct table_def *def,
+                              const struct column *column)
+{
+    const char *name = column->sql_name;
+    struct buffer text = {0};
+
+    strbuf_add(&text, "ALTER TABLE %s ALTER %s TYPE smallint USING %s::int", def->root_name, name,
+               name);
+    if (column->default_expr != NULL) {
+        strbuf_add(&text, ", ALTER %s DROP DEFAULT, ALTER %s SET DEFAULT (%s)::int", name, name,
+                   column->default_expr);
+    }
+    alter_add(alter, (struct alteration){.statement = strbuf_take(&text),
+                                         .need = ALTER_BY_HAND,
+                                         .is_migration = true});
+}
+
 static void alter_check_type(struct alter *alter, const struct table_def *def,
                              struct column *column, const struct field_type *type,
-                             const struct source_field *field)
+                             const struct source_field *field, bool is_of_mysql)
 {
     /* A late event has the field's old type, and tells nothing of its migration. */
     enum field_kind old_kind =
@@ -132,11 +151,17 @@ static void alter_check_type(struct alter *alter, const struct table_def *def,
     enum field_kind wider = column_widened(column, type, old_kind);
     struct alteration item = {.is_migration = old_kind != FIELD_ANY};
 
+    if (is_of_mysql && type->kind == FIELD_BOOLEAN && column->kind == COLUMN_INTEGER) {
+        return; /* it gets 1 or 0 */
+    }
     if (wider != FIELD_ANY) {
         alter_add_type(alter, def, column, wider, item);
         if (item.is_migration || (alter->settings->alter_columns && !column->is_domain)) {
             (void)warn_once(&column->warned, WARN_OF_CUT); /* it would name the statement, too */
         }
+    } else if (is_of_mysql && old_kind == FIELD_BOOLEAN && type->kind == FIELD_INT16 &&
+               column->kind == COLUMN_BOOLEAN && !def->dialect->is_ledger) {
+        alter_add_tinyint(alter, def, column);
     } else if (item.is_migration && !def->dialect->is_ledger &&
                column_is_for(def, column, old_kind) && !column_is_for(def, column, type->kind)) {
         item.need = ALTER_CONVERTS;
@@ -171,7 +196,8 @@ void alter_check_types(struct alter *alter, struct table_def *def, const struct 
         }
         type = column->is_list ? field_type_item(type) : type;
         if (type != NULL) {
-            alter_check_type(alter, def, column, type, source_table_field(source, name));
+            alter_check_type(alter, def, column, type, source_table_field(source, name),
+                             change_connector(change) != CONNECTOR_OTHER);
         }
     }
 }

@@ -584,6 +584,10 @@ const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct 
         !in_key && !rules->change->is_debezium) {
         warn_of_text(rules, column, field.json);
     }
+    if (yyjson_is_bool(field.json) && cell_is_tinyint(rules, column, field)) {
+        cell_fill_integer(cell, yyjson_is_true(field.json));
+        return NULL;
+    }
     if (!field_is_plain(rules, column, field)) {
         return cell_convert(cell, rules, column, in_key, field);
     }

@@ -91,4 +91,14 @@ void cell_fill_integer(struct cell *cell, int64_t number);
  * text. */
 bool cell_read_integer(struct bytes text, int64_t *number_out);
 
+/* Debezium sends MySQL's boolean now as one, now as a number. PostgreSQL gets 1 or 0, which also
+ * fit if the column becomes a smallint while the row is staged. */
+static inline bool cell_is_tinyint(const struct cell_rules *rules, const struct column *column,
+                                   struct field field)
+{
+    return field.type != NULL && !rules->def->dialect->is_ledger && !rules->def->is_appended &&
+           !column->is_list && (column->kind == COLUMN_BOOLEAN || column->kind == COLUMN_INTEGER) &&
+           change_connector(rules->change) != CONNECTOR_OTHER;
+}
+
 #endif

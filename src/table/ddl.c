@@ -198,6 +198,7 @@ static struct ddl_column *ddl_add(struct ddl *ddl, const struct dialect *dialect
     struct ddl_column *column = ddl_find(ddl, text, strlen(text), dialect);
 
     if (column != NULL) {
+        ddl->is_of_mysql |= change_connector(change) != CONNECTOR_OTHER;
         ddl->has_lost_types |=
             change->has_lost_types || (change->is_debezium && change->row.type == NULL);
         column_learn(ddl, column, change,
@@ -418,6 +419,8 @@ char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const ch
                     const struct dialect *dialect)
 {
     bool is_partition = def != NULL && def->root_name != def->name;
+    bool pads_times =
+        dialect->is_ledger && ddl->is_of_mysql && !ddl->has_lost_types && !ddl->is_appended;
     struct buffer list = {0};
     struct buffer key = {0};
     char *statement;
@@ -450,8 +453,9 @@ char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const ch
     if (key.size > 0) {
         strbuf_list(&list, ", ", "PRIMARY KEY (%s)", key.at);
     }
-    statement = mem_print("CREATE TABLE IF NOT EXISTS %s (%s)%s", name, strbuf_text(&list),
-                          dialect->table_suffix);
+    statement =
+        mem_print("CREATE TABLE IF NOT EXISTS %s (%s%s)%s", name,
+                  pads_times ? DDL_PADS_TIMES " " : "", strbuf_text(&list), dialect->table_suffix);
     buffer_deinit(&list);
     buffer_deinit(&key);
     return statement;

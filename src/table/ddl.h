@@ -8,6 +8,10 @@
 #include "config/config.h"
 #include "table/field_map.h"
 
+/* Marks a table for sql/sqlite_table_times.c. Before the first column, SQLite keeps it through each
+ * ALTER TABLE. Ledgers have this text: never change it. */
+#define DDL_PADS_TIMES "/* oncesink: timestamps have six digits */"
+
 struct ddl_column {
     char *name;
     /* From the record's schema, or else guessed from the values. FIELD_ANY: all were null. */
@@ -33,6 +37,7 @@ struct ddl {
     bool is_for_columns; /* the table exists: ALTER TABLE */
     bool is_appended;    /* output.table.rules = append */
     bool has_lost_types; /* a record of Debezium's came without its logical types */
+    bool is_of_mysql;    /* a record is from MySQL or MariaDB */
 };
 
 void ddl_deinit(struct ddl *ddl);

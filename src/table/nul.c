@@ -27,16 +27,26 @@ static bool value_skip(struct bytes *rest, const char *text)
     return true;
 }
 
+/* The type json can hold JSON's escape, and jsonb can't. A line has an array as JSON, too: there
+ * the escape would become a zero byte in an item. */
+static bool column_refuses_escape(const struct column *column, struct bytes value)
+{
+    if (column->kind == COLUMN_JSON && !column_type_begins(column, "jsonb")) {
+        return false;
+    }
+    return column->is_list ? value.at[0] == '[' : column->kind == COLUMN_JSON;
+}
+
 static void nul_put_value(struct buffer *out, struct bytes value, const struct table_def *def,
                           struct column *column)
 {
-    const bool is_json = column->is_list ? value.at[0] == '[' : column->kind == COLUMN_JSON;
+    const bool refuses_escape = column_refuses_escape(column, value);
     bool has_nul = false;
 
     while (value.size > 0) {
         const int64_t size = value.at[0] == '\\' && value.size > 1 ? 2 : 1;
 
-        if (value_skip(&value, LINE_NUL) || (is_json && value_skip(&value, LINE_JSON_NUL))) {
+        if (value_skip(&value, LINE_NUL) || (refuses_escape && value_skip(&value, LINE_JSON_NUL))) {
             buffer_put(out, REPLACEMENT, strlen(REPLACEMENT));
             has_nul = true;
         } else if (value_skip(&value, LINE_JSON_BACKSLASH)) {

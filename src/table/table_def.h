@@ -70,9 +70,6 @@ enum column_generation {
     GENERATED_STORED,     /* from other columns */
 };
 
-/* How a column of SQLite stores the times that find a row (sql/sqlite_table_times.c). */
-enum column_times { TIMES_UNKNOWN, TIMES_PADDED, TIMES_AS_SENT };
-
 enum { COLUMN_NO_SIZE = -10000, SERIAL_KEYS_KEPT = 128 };
 
 struct column {
@@ -98,7 +95,6 @@ struct column {
     struct yyjson_val *labels; /* of an enum; else NULL */
 
     /* What the job has seen so far. */
-    enum column_times times;
     bool has_field;      /* some record had a field of this name */
     uint64_t warned;     /* for warn_once */
     uint64_t field_hash; /* of its field's whole name, if that may be truncated; 0 = none came */
@@ -174,6 +170,7 @@ struct table_def {
     bool is_jdbc;     /* output.table.rules = jdbc */
     enum table_release release;
     bool has_skipped_0_4; /* it has a release, and 0.4 hasn't gone on with it */
+    bool pads_times;      /* SQLite's: its declaration has DDL_PADS_TIMES */
     bool has_whole_keys;  /* SQLite's: its only key column has keys such as {"id":1} */
     bool
         may_replace_columns; /* SQLite's: the user's SQL doesn't define it, and it has no trigger */

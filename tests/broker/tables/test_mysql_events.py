@@ -1,10 +1,13 @@
 """What differs in MySQL's events: no cascades, U+0000, and two spellings of a time. And units without a schema."""
 
+import contextlib
+import re
+import sqlite3
+
 import pytest
 
 AT = {"field": "at", "type": "string", "name": "io.debezium.time.ZonedTimestamp"}
-ROW = {"type": "struct", "optional": True, "fields": [AT, {"field": "n", "type": "int32"}]}
-SCHEMA = {"type": "struct", "name": "p.shop.t.Envelope", "fields": [{"field": "before", **ROW}, {"field": "after", **ROW}]}
+N = {"field": "n", "type": "int32"}
 COPY = {"output.table": "t", "output.table.key": "key"}
 REPLACE = {"output.table.nul": "replace"}
 
@@ -12,6 +15,12 @@ REPLACE = {"output.table.nul": "replace"}
 def event(before, after, connector="mysql"):
     op = "c" if before is None else "d" if after is None else "u"
     return {"op": op, "before": before, "after": after, "source": {"connector": connector}}
+
+
+def typed(fields, payload):
+    row = {"type": "struct", "optional": True, "fields": fields}
+    rows = [{"field": "before", **row}, {"field": "after", **row}]
+    return {"schema": {"type": "struct", "name": "p.shop.t.Envelope", "fields": rows}, "payload": payload}
 
 
 @pytest.fixture
@@ -65,10 +74,43 @@ def test_without_a_key_old_values_with_nul_find_their_row(new_job, database):
     assert database.rows("SELECT body FROM t") == [("c\ufffd",)]
 
 
-def reading(seconds, old, new, has_key=True):
+def test_the_escape_of_nul_stays_where_postgres_takes_it(new_job, database):
+    database.run("CREATE DOMAIN dj AS json; CREATE DOMAIN db AS jsonb")
+    types = ["json", "json[]", "dj", "dj[]", "jsonb", "jsonb[]", "db", "db[]"]
+    case = new_job("n int, " + ", ".join(f"c{i} {name}" for i, name in enumerate(types)), **REPLACE)
+    database.run(r"""INSERT INTO t (n, c0) VALUES (1, '["\u0000"]')""")
+    row = {f"c{i}": [{"a": "\0"}] for i in range(len(types))}
+    old = {**dict.fromkeys(row), "n": 1, "c0": ["\0"]}
+    case.feed((None, event(old, None)), (None, event(None, {"n": 2, **row})))
+    case.until_end()
+    [texts] = database.rows(f"SELECT {', '.join(name + '::text' for name in row)} FROM t")
+    assert [name for name, text in zip(types, texts, strict=True) if "u0000" in text] == types[:4]
+
+
+@pytest.mark.parametrize("is_one_batch", [False, True])
+def test_the_advice_for_a_boolean_that_a_snapshot_sends_as_a_number_works(new_job, database, is_one_batch):
+    def flag(n, kind, value):
+        payload = event(None, {"n": n, "flag": value})
+        payload["source"]["ts_ms"] = n
+        return {"n": n}, typed([N, {"field": "flag", "type": kind}], payload)
+
+    case = new_job("n int PRIMARY KEY, flag boolean DEFAULT false")
+    case.feed(flag(1, "boolean", True))
+    if not is_one_batch:
+        case.until_end()
+    case.feed(flag(2, "int16", 2))
+    case.until_end(77)
+    database.run(re.findall("ALTER TABLE .*", case.service.log())[0])
+    case.feed(flag(3, "boolean", False))
+    case.until_end()
+    assert database.rows("SELECT flag::text FROM t ORDER BY n") == [("1",), ("2",), ("0",)]
+    assert "TYPE boolean" not in case.service.log()
+
+
+def reading(seconds, old, new, has_key=True, connector="mysql"):
     at = f"2026-01-01T10:00:{seconds}Z"
     rows = [None if n is None else {"at": at, "n": n} for n in (old, new)]
-    return {"at": at} if has_key else None, {"schema": SCHEMA, "payload": event(*rows)}
+    return {"at": at} if has_key else None, typed([AT, N], event(*rows, connector))
 
 
 @pytest.mark.parametrize("has_key", [True, False])
@@ -82,15 +124,51 @@ def test_in_sqlite_both_spellings_of_a_time_find_one_row(new_case, has_key):
     assert case.rows("SELECT * FROM t") == [("2026-01-01T10:00:00.120000Z", 7)]
 
 
-def test_a_table_with_shorter_times_keeps_their_form_and_warns(new_case):
+def test_all_times_of_a_created_table_have_one_spelling_also_in_later_columns(new_case):
+    at = "2026-01-01T10:00:00.12Z"
+    case = new_case({"in": 1}, **{**COPY, "output.create.tables": "true", "output.create.columns": "true"})
+    case.feed(({"n": 1}, typed([{**N, "field": "first"}, N], event(None, {"first": 1, "n": 1}))))
+    case.until_end()
+    with contextlib.closing(sqlite3.connect(case.service.ledger)) as ledger:
+        ledger.executescript("ALTER TABLE t DROP first; VACUUM")
+    fields = [N, AT, {"field": "note", "type": "string"}]
+    case.feed(({"n": 1}, typed(fields, event(None, {"n": 1, "at": at, "note": at}))))
+    case.until_end()
+    assert case.rows("SELECT at, note FROM t") == [("2026-01-01T10:00:00.120000Z", at)]
+
+
+def test_times_from_postgres_stay_as_they_come(new_case):
+    case = new_case({"in": 1}, **{**COPY, "output.create.tables": "true"})
+    case.feed(reading("00.120", None, 1, connector="postgresql"))
+    case.until_end()
+    assert case.rows("SELECT at FROM t") == [("2026-01-01T10:00:00.120Z",)]
+    assert "another spelling" not in case.service.log()
+
+
+@pytest.mark.parametrize("count", [0, 1, 1000])
+def test_a_table_without_the_mark_keeps_its_form_whatever_rows_it_has(new_case, count):
+    case = new_case({"in": 1}, **{**COPY, "output.create.tables": "true"})
+    case.until_end()
+    rows = [(f"2026-01-01T10:00:00.{i:05}1Z", 0) for i in range(count)]
+    key, update = reading("30.120", 1, 7)
+    with contextlib.closing(sqlite3.connect(case.service.ledger)) as ledger, ledger:
+        ledger.execute("CREATE TABLE t (at TEXT PRIMARY KEY, n INTEGER) STRICT")
+        ledger.executemany("INSERT INTO t VALUES (?, ?)", [*rows, (key["at"], 1)] if count > 1 else rows)
+    case.feed((key, update))
+    case.until_end()
+    assert case.rows("SELECT * FROM t WHERE n > 0") == [(key["at"], 7)]
+    assert "another spelling" in case.service.log()
+
+
+def test_a_table_from_events_without_schemas_keeps_its_form_and_warns(new_case):
     case = new_case({"in": 1}, **{**COPY, "output.create.tables": "true"})
     key, value = reading("00.120", None, 1)
-    case.feed((key, value["payload"]["after"]))
+    case.feed((key, value["payload"]))
     case.until_end()
     case.feed(reading("00.120", 1, 7))
     case.until_end()
     assert case.rows("SELECT * FROM t") == [(key["at"], 7)]
-    assert "a snapshot spells" in case.service.log()
+    assert "another spelling" in case.service.log()
 
 
 def test_a_time_in_another_unit_than_its_column_tells_is_warned_of(new_job):
