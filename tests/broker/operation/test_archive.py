@@ -32,7 +32,7 @@ class OldRoot:
         self.folder, self.added = folder, []
         folder.chmod(0o755)
         shutil.copytree(TOOL["SYSROOT"] / "lib64", folder / "lib64")
-        for name in ("proc", "home", "home/my programs"):
+        for name in ("proc", "tmp", "home", "home/my programs"):
             (folder / name).mkdir()
             os.chown(folder / name, NOBODY, NOBODY)
         with archive.open("rb") as packed:
