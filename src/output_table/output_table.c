@@ -220,7 +220,8 @@ static void table_run_rekey(struct table_run *table_run)
     struct change change;
 
     table_run->needs_ddl = true;
-    if (target->run_records > 0 && !table_run->run->is_retry && table_run->run->lines == NULL) {
+    if (target->run_records > 0 && !table_run->run->is_retry &&
+        !batch_run_is_sample(table_run->run)) {
         return;
     }
     table_run_read(table_run, &change, table_run->rekeyed_record);
@@ -310,7 +311,7 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
         output_table_follow_repeats(table_run->run, &table_run->tombstones,
                                     table_run_topic(table_run, record), change, row);
     }
-    if ((table_run->run->lines == NULL && near_miss_find(table_run->targets, target, row)) ||
+    if ((!batch_run_is_sample(table_run->run) && near_miss_find(table_run->targets, target, row)) ||
         target->alter.is_due) {
         table_run->needs_ddl = target->needs_ddl = true;
     }

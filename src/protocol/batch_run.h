@@ -62,6 +62,12 @@ struct batch_run {
     size_t last; /* the record that a statement read last: if it failed, mostly the cause */
 };
 
+/* True: the records are the sample of `oncesinkd --try`, and not Kafka's. */
+static inline bool batch_run_is_sample(const struct batch_run *run)
+{
+    return run->lines != NULL;
+}
+
 /* Forgets what the last run has left: the outbox is empty, and each record is in the batch but the
  * forced ones. `shape`: the database's tables that the SQL inserts into. */
 void batch_run_begin(struct batch_run *run, const struct rows *shape);

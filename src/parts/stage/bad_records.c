@@ -131,10 +131,11 @@ char *bad_records_name(const struct batch_run *run, size_t record)
     const struct input_record *input = &run->records->items[record];
     const struct range *range = &run->batch->ranges[input->range];
 
-    return run->lines != NULL ? mem_print("line %" PRId64 " of the sample", run->lines[record])
-                              : mem_print("'%s'[%d] offset %" PRId64,
-                                          run->batch->definition.inputs[range->input].topic,
-                                          (int)range->partition, input->offset);
+    return batch_run_is_sample(run)
+               ? mem_print("line %" PRId64 " of the sample", run->lines[record])
+               : mem_print("'%s'[%d] offset %" PRId64,
+                           run->batch->definition.inputs[range->input].topic, (int)range->partition,
+                           input->offset);
 }
 
 char *bad_records_advice(const struct batch_run *run, size_t record)
@@ -143,7 +144,7 @@ char *bad_records_advice(const struct batch_run *run, size_t record)
     const struct input_record *input = &run->records->items[record];
     const struct range *range = &run->batch->ranges[input->range];
 
-    return run->lines != NULL
+    return batch_run_is_sample(run)
                ? mem_print("or set %s", policy)
                : mem_print("or set %s, then start again; or set this one aside: %s", policy,
                            advice_command("skip --record %s[%d]:%" PRId64 " --reason refused",
@@ -169,7 +170,7 @@ static bool look_whether_allowed(struct ledger *ledger, const struct batch_run *
 /* The log names only the first ones. */
 static void tell_of_more(const struct config *config, const struct batch_run *run, uint32_t count)
 {
-    if (run->lines == NULL && count > TOLD_MAX) {
+    if (!batch_run_is_sample(run) && count > TOLD_MAX) {
         log_warning("%" PRIu32
                     " more records of this batch are set aside; %s has them, with the reasons",
                     count - TOLD_MAX,
@@ -202,7 +203,7 @@ bool bad_records_leave_unreadable(const struct config *config, struct ledger *le
                     "%s can't be read: %s. Correct value.format or key.format, %s", name, fault,
                     advice);
             free(advice);
-        } else if (run->lines != NULL || count++ < TOLD_MAX) {
+        } else if (batch_run_is_sample(run) || count++ < TOLD_MAX) {
             log_warning("%s can't be read, and is set aside: %s", name, fault);
         }
         free(name);
@@ -229,7 +230,7 @@ static bool set_aside(struct search *search, size_t bad, struct err *err)
     name = bad_records_name(run, bad);
     advice = bad_records_advice(run, bad);
     if (allowed) {
-        if (run->lines != NULL || search->aside_count < TOLD_MAX) {
+        if (batch_run_is_sample(run) || search->aside_count < TOLD_MAX) {
             log_warning("%s; set aside: %s", search->why.text, name);
         }
         search->aside_count++;

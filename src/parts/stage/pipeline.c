@@ -222,8 +222,8 @@ static void add_error_records(const struct batch_run *run)
         const struct definition_input *from = &batch->definition.inputs[range->input];
         const struct raw_bytes raw = records_raw(run->records, input);
         struct outbox_record record = {
-            .key = run->lines != NULL ? input->key : raw.key,
-            .value = run->lines != NULL ? input->value : raw.value,
+            .key = batch_run_is_sample(run) ? input->key : raw.key,
+            .value = batch_run_is_sample(run) ? input->value : raw.value,
             .headers =
                 pipeline_name_input(input->headers, from->topic, range->partition, input->offset),
             .timestamp_ms = input->timestamp_ms,
@@ -281,7 +281,7 @@ bool pipeline_run(const struct config *config, struct ledger *ledger, struct pip
     for (size_t i = 0; i < run->aside_count; i++) {
         (void)records_make_whole(run->records, run->asides[i].record);
     }
-    if (run->batch->definition.on_bad_record != ON_BAD_RECORD_KEEP || run->lines != NULL) {
+    if (run->batch->definition.on_bad_record != ON_BAD_RECORD_KEEP || batch_run_is_sample(run)) {
         add_error_records(run);
     }
     return true;
