@@ -210,9 +210,12 @@ static bool table_look(struct diff *diff, struct diff_table *table, bool is_seco
     struct lookup *lookup = mem_zero(sizeof(*lookup));
     int64_t size = LOOKUP_ROWS_MAX;
     struct diff_guard guard = {0};
-    bool ok = (!is_second || diff_guard_init(&guard, diff, table, err)) &&
-              diff_file_seek(from, list.from, err);
+    bool ok = true;
 
+    if (is_second) {
+        ok = diff_guard_init(&guard, diff, table, err);
+    }
+    ok = ok && diff_file_seek(from, list.from, err);
     table->candidates = (struct candidate_list){0};
     for (int64_t done = 0; ok && done < list.count; done += (int64_t)lookup->count) {
         diff->options.progress(diff->options.arg, table, is_second ? "second look" : "first look",
@@ -227,11 +230,16 @@ static bool table_look(struct diff *diff, struct diff_table *table, bool is_seco
                 lookup_kind(lookup, i) == DIFF_SURPLUS) {
                 continue;
             }
-            if (is_second ? table_judge(diff, table, lookup, i) &&
-                                diff_guard_allows(&guard, table, lookup, i)
-                          : lookup_kind(lookup, i) != DIFF_EQUAL) {
-                diff_file_add(to, &table->candidates, &now);
+            if (!is_second && lookup_kind(lookup, i) == DIFF_EQUAL) {
+                continue;
             }
+            if (is_second && !table_judge(diff, table, lookup, i)) {
+                continue;
+            }
+            if (is_second && !diff_guard_allows(&guard, table, lookup, i)) {
+                continue;
+            }
+            diff_file_add(to, &table->candidates, &now);
         }
     }
     if (ok && is_second) {

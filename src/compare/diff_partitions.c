@@ -460,41 +460,68 @@ static bool partition_advise(const struct partitions *all, enum table_side side,
 
 /* ---- all tables ---- */
 
+/* For a partition that the other side lacks. An empty key means that it has no partitions itself. */
+static bool partition_needs_advice(const struct partitions *all, const struct partition *part)
+{
+    return part->key[0] == '\0' || partition_has_topic(all, part);
+}
+
+static bool partition_compare_in_copy(const struct partitions *all, const struct partition *part,
+                                      struct err *err)
+{
+    if (!partition_is_outside(all, IN_SOURCE, part)) {
+        return true;
+    }
+    for (const struct partition *up = part->parent; up != NULL; up = up->parent) {
+        if (up->table != NULL) {
+            strlist_add(&part->table->ancestors, mem_text(up->table->name));
+        }
+    }
+    return !partition_needs_advice(all, part) || partition_advise(all, IN_COPY, part, err);
+}
+
+static bool partition_compare_in_source(const struct partitions *all, const struct partition *part,
+                                        struct err *err)
+{
+    const bool is_outside = partition_is_outside(all, IN_COPY, part);
+    struct diff_table *table = part->table;
+
+    for (const struct partition *up = part->parent; up != NULL; up = up->parent) {
+        strlist_add(&table->ancestors, mem_print("%s.%s", up->schema, up->name));
+    }
+    if (partition_is_filled(all, part)) {
+        const struct partition *copy = partition_in(all, IN_COPY, part);
+        const bool is_in_both = copy != NULL && copy->parent != NULL;
+
+        partition_learn(all, part);
+        if (table->source_table != NULL && is_in_both && copy->is_readable && part->is_readable) {
+            table->is_chosen = true;
+        }
+    }
+    if (is_outside && partition_needs_advice(all, part) &&
+        !partition_advise(all, IN_SOURCE, part, err)) {
+        return false;
+    }
+    if (table->is_chosen || !partition_is_filled(all, part)) {
+        return true;
+    }
+    table->is_chosen = !part->is_readable;
+    return diff_choose_other(all->diff, table, err);
+}
+
 static bool partitions_compare(const struct partitions *all, enum table_side side, struct err *err)
 {
-    const enum table_side other = side == IN_COPY ? IN_SOURCE : IN_COPY;
-
     for (size_t i = 0; i < all->counts[side]; i++) {
         const struct partition *part = &all->items[side][i];
-        const bool is_outside = partition_is_outside(all, other, part);
 
-        if (part->table == NULL || (side == IN_COPY && !is_outside)) {
+        if (part->table == NULL) {
             continue;
         }
-        for (const struct partition *up = part->parent; up != NULL; up = up->parent) {
-            if (side == IN_SOURCE) {
-                strlist_add(&part->table->ancestors, mem_print("%s.%s", up->schema, up->name));
-            } else if (up->table != NULL) {
-                strlist_add(&part->table->ancestors, mem_text(up->table->name));
-            }
-        }
-        if (side == IN_SOURCE && partition_is_filled(all, part)) {
-            const struct partition *copy = partition_in(all, IN_COPY, part);
-
-            partition_learn(all, part);
-            part->table->is_chosen |= part->table->source_table != NULL && copy != NULL &&
-                                      copy->parent != NULL && copy->is_readable &&
-                                      part->is_readable;
-        }
-        if (is_outside && (part->key[0] == '\0' || partition_has_topic(all, part)) &&
-            !partition_advise(all, side, part, err)) {
+        if (side == IN_COPY && !partition_compare_in_copy(all, part, err)) {
             return false;
         }
-        if (side == IN_SOURCE && !part->table->is_chosen && partition_is_filled(all, part)) {
-            part->table->is_chosen = !part->is_readable;
-            if (!diff_choose_other(all->diff, part->table, err)) {
-                return false;
-            }
+        if (side == IN_SOURCE && !partition_compare_in_source(all, part, err)) {
+            return false;
         }
     }
     return true;

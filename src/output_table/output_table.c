@@ -288,37 +288,43 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     struct target *target = table_run_target(table_run, record);
     struct row *row = &table_run->row;
     const struct table_settings *settings = &table_run->targets->config->table;
-    struct drift *drift = &table_run_topic(table_run, record)->drift;
+    struct topic_target *topic = table_run_topic(table_run, record);
     bool is_usual = target->def != NULL && row_match_usual(row, target->def, change);
     bool fits;
 
     if (!is_usual && !target_takes_form(target, settings, change, row)) {
         return table_run_set_aside(table_run, record, row->fault, err);
     }
-    change->is_debezium |= target->def != NULL && settings->types == TABLE_TYPES_DEBEZIUM;
-    drift_observe(drift, change, settings->create_columns ? target->def : NULL);
+    if (target->def != NULL && settings->types == TABLE_TYPES_DEBEZIUM) {
+        change->is_debezium = true;
+    }
+    drift_observe(&topic->drift, change, settings->create_columns ? target->def : NULL);
     if (table_run_ends_before(table_run, change, record)) {
         return true;
     }
     if (target->def == NULL) {
         return table_run_note_missing(table_run, target, change, record, err);
     }
-    alter_check_types(&target->alter, target->def, change, &drift->source);
+
+    alter_check_types(&target->alter, target->def, change, &topic->drift.source);
     fits = table_run_make_row(table_run, change, record, is_usual);
     if (fits) {
         alter_check_values(&target->alter, target->def, change, row);
-        output_table_check_topics(table_run->targets, table_run_topic(table_run, record), row);
-        output_table_follow_repeats(table_run->run, &table_run->tombstones,
-                                    table_run_topic(table_run, record), change, row);
+        output_table_check_topics(table_run->targets, topic, row);
+        output_table_follow_repeats(table_run->run, &table_run->tombstones, topic, change, row);
     }
-    if ((!batch_run_is_sample(table_run->run) && near_miss_find(table_run->targets, target, row)) ||
-        target->alter.is_due) {
+
+    if (!batch_run_is_sample(table_run->run) && near_miss_find(table_run->targets, target, row)) {
+        table_run->needs_ddl = target->needs_ddl = true;
+    }
+    if (target->alter.is_due) {
         table_run->needs_ddl = target->needs_ddl = true;
     }
     table_run_note_extras(table_run, target, change);
     if (table_run->needs_ddl) {
         return true;
     }
+
     if (fits && table_run->run->later != NULL) {
         fits = table_run_judge_retried(table_run, change, at);
     }

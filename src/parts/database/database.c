@@ -323,7 +323,6 @@ static bool database_note_tables(struct database *database, struct err *err)
          err->kind == ERR_DECISION;
     database->has_noted_tables =
         ok && database_list_tables(database, &tables, err) &&
-
         postgres_job_add_tables(database->postgres, job->runtime.config->job_name, tables, true,
                                 err);
     free((void *)names);
