@@ -244,6 +244,18 @@ static void beside_a_file_a_flag_is_only_its_setting(void **state)
     config_free(config);
 }
 
+static void the_refused_option_is_named_and_not_its_neighbour(void **state)
+{
+    (void)state;
+    assert_bad(ARGS("--zzz", "-Xa=b", "a.conf"), "value: --zzz ");
+    assert_bad(ARGS("a.conf", "-Z", "-bhost"), "value: -Z ");
+    assert_bad(ARGS("a.conf", "--until-end", "-", "-Zq"), "value: -Zq ");
+    assert_bad(ARGS("-t", "--tabel", "-hZq"), "value: -hZq ");
+    assert_bad(ARGS("a.conf", "--tab"), "missing after --tab ");
+    assert_bad(ARGS("a.conf", "-X"), "missing after -X ");
+    assert_bad(ARGS("a.conf", "--t"), "value: --t ");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -255,6 +267,7 @@ int main(void)
         cmocka_unit_test(the_settings_in_force_are_the_file_s_and_set_s),
         cmocka_unit_test(three_flags_are_a_job_whose_defaults_give_way_to_set),
         cmocka_unit_test(beside_a_file_a_flag_is_only_its_setting),
+        cmocka_unit_test(the_refused_option_is_named_and_not_its_neighbour),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
