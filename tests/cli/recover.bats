@@ -303,7 +303,9 @@ sys.stdin.read()"; }
     run_it mend --yes --json job.conf
     [ "$status" -eq 77 ]
     says() { sqlite3 :memory: "SELECT json_extract('${output//\'/\'\'}', '\$.$1')"; }
-    [ "$(says done)" = 0 ] && [ "$(says left)" = 1 ] && [ "$(says 'findings[0].state')" = "to decide" ]
+    [ "$(says done)" = 0 ]
+    [ "$(says left)" = 1 ]
+    [ "$(says 'findings[0].state')" = "to decide" ]
     [[ $(says 'findings[0].text') == "The ledger is damaged. To move it away: mv $PWD/job.db* "* ]]
     [ -e job.db ]
     sed -i s/orders/others/ job.conf
@@ -409,7 +411,8 @@ pasted() {
     run_it rebuild "$folder/job.conf"
     [ "$status" -eq 64 ]
     bash -c "${complaints##*move it away first: }"
-    [ ! -e "$folder/job.db" ] && [ -e "$folder"/old-ledger.*/job.db ]
+    [ ! -e "$folder/job.db" ]
+    [ -e "$folder"/old-ledger.*/job.db ]
     (cd "$folder" && make_ledger job.db)
     sqlite3 "$folder/job.db" "PRAGMA ignore_check_constraints = ON; UPDATE oncesink_ledger SET uuid = 'x'"
     run bash -c '"$@" 2>complaints' -- "$build/oncesinkd" --status "$folder/job.conf"

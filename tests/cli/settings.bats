@@ -308,7 +308,8 @@ NAMES
     # What Kafka's clients know and the job fixes is accepted as it must be.
     for name in enable.auto.commit kafka.enable.auto.commit consumer.enable.auto.commit; do
         run_it --check -X "$name=false" job.conf
-        [ "$status" -eq 0 ] && [ -z "$complaints" ]
+        [ "$status" -eq 0 ]
+        [ -z "$complaints" ]
         run_it --check -X "$name=true" job.conf
         [ "$status" -eq 78 ]
     done
@@ -362,7 +363,8 @@ NAMES
         [[ $output$complaints != *geheim* ]]
     done
     run_it --check -X 'sasl.password=${file:password}' -X client.id=geheim job.conf
-    [ "$status" -eq 0 ] && [ -z "$complaints" ]
+    [ "$status" -eq 0 ]
+    [ -z "$complaints" ]
 }
 
 @test "bad usage is one line and 64" {

@@ -45,7 +45,8 @@ user_lacks() {
 }
 
 @test "a source comes through apt's list of mirrors" {
-    mkdir -p mirror lists/auxfiles && mv makers mirror/pool
+    mkdir -p mirror lists/auxfiles
+    mv makers mirror/pool
     echo "copy:$PWD/mirror" >debian.list
     echo "deb mirror+file://$PWD/debian.list stable main" >sources.list
     echo "Dir::Etc::sourcelist \"$PWD/sources.list\"; Dir::Etc::sourceparts \"$PWD/mine\";" >apt.conf

@@ -59,7 +59,9 @@ split_answers() { awk '!/^#/ { print $1, $NF }' "$1"; }
 @test "nothing is answered to nothing" {
     for kind in rate split; do
         run_it $kind </dev/null
-        [ "$status" -eq 0 ] && [ -z "$output" ] && [ -z "$complaints" ]
+        [ "$status" -eq 0 ]
+        [ -z "$output" ]
+        [ -z "$complaints" ]
     done
 }
 
@@ -190,7 +192,8 @@ $most $most 1 $most"
 
 @test "--help tells, for each command too" {
     run_it --help
-    [ "$status" -eq 0 ] && [ -z "$complaints" ]
+    [ "$status" -eq 0 ]
+    [ -z "$complaints" ]
     [[ $output == *rate* && $output == *split* && $output == *run* ]]
     run_it rate --help
     [ "$status" -eq 0 ]
@@ -216,7 +219,8 @@ $most $most 1 $most"
         # shellcheck disable=SC2086
         run_it $usage </dev/null
         [ "$status" -eq 64 ] || { echo "'$usage' gave $status"; return 1; }
-        [ -z "$output" ] && [ -n "$complaints" ]
+        [ -z "$output" ]
+        [ -n "$complaints" ]
     done
 }
 
@@ -320,7 +324,8 @@ load() { for second in $(seq "$1" "$2"); do echo "$second $3"; done; }
     for line in 'batch.intervall.ms = 5' 'rate.max.per.partition = many' 'batch.interval.ms = -1'; do
         echo "$line" >job.conf
         run_it run --config job.conf --arrivals load --speed 1
-        [ "$status" -eq 78 ] && [ -z "$output" ]
+        [ "$status" -eq 78 ]
+        [ -z "$output" ]
         [[ $complaints == *"job.conf:1"*"${line%% *}"* ]]
     done
     run_it run --config nowhere.conf --arrivals load --speed 1

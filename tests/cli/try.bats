@@ -30,7 +30,8 @@ run_it() {
         fi
         run_it --try -X "pipeline.sql=$recipe"
         diff <(echo "$output") "${recipe%.sql}.out" || { echo "$recipe: $complaints"; return 1; }
-        [ "$status" -eq 0 ] && [[ $complaints == "records read: "* ]]
+        [ "$status" -eq 0 ]
+        [[ $complaints == "records read: "* ]]
         [ "$(wc -l <complaints)" -eq 1 ]
         recipes=$((recipes + 1))
     done
@@ -70,7 +71,8 @@ run_it() {
     echo '{"payload":""}' >sample
     echo "INSERT INTO output (topic, value) SELECT 'other', value FROM batch" >p.sql
     run_it --try -X "input.topics=orders,orders_out,orders_error,$long"
-    [ "$status" -eq 0 ] && [ "${#lines[@]}" -eq 1 ]
+    [ "$status" -eq 0 ]
+    [ "${#lines[@]}" -eq 1 ]
     echo 'INSERT INTO set_aside SELECT topic, partition, offset, 1 FROM batch' >p.sql
     run_it --try -X input.topics=orders,orders_error
     [[ $complaints == *"set_aside: 'orders_error' is in input.topics too"* ]]
@@ -97,7 +99,8 @@ run_it() {
     printf 'INSERT INTO output (value)\nSELECT what FROM batch;\n' >p.sql
     for check in --check --check=brokers; do
         run_it "$check"
-        [ "$status" -eq 78 ] && [ -z "$output" ]
+        [ "$status" -eq 78 ]
+        [ -z "$output" ]
         [[ $complaints == *"p.sql:2: no such column: what"*"(INSERT INTO output (value) SELECT what FROM batch)" ]]
     done
     make_ledger orders.db
@@ -107,7 +110,8 @@ run_it() {
     [ "$status" -eq 78 ]
     [[ $complaints == *"it has (a INT), the text has (a TEXT)"* ]]
     run_it --check -X ledger.path=none.db
-    [ "$status" -eq 0 ] && [ ! -e none.db ]
+    [ "$status" -eq 0 ]
+    [ ! -e none.db ]
     echo 'CREATE TABLE t (a INT);' >p.sql
     run_it --check
     [ "$status" -eq 78 ]
@@ -167,7 +171,8 @@ run_it() {
     run_it --try -X output.table=shops
     [ "$(grep -c 'p.sql defines the table shop, but the records go into a new one, shops: is output.table = shop meant?' <<<"$complaints")" -eq 1 ]
     run_it --try -X output.table=shop
-    [ "$status" -eq 0 ] && [[ $complaints != *warning* ]]
+    [ "$status" -eq 0 ]
+    [[ $complaints != *warning* ]]
 }
 
 @test "a record that doesn't fit its table is shown as far as the reason needs it" {
@@ -187,7 +192,8 @@ run_it() {
         printf '%s\n' "CREATE TABLE t (id INTEGER PRIMARY KEY, $1) STRICT;" >p.sql
         printf '{"key":"%s","payload":%s}\n\n' 1 "$2" 2 "$2" >sample
         run_it --try -X output.table=t
-        [ "$status" -eq 0 ] && [ "$(grep -c 'warning' <<<"$complaints")" -eq "$3" ]
+        [ "$status" -eq 0 ]
+        [ "$(grep -c 'warning' <<<"$complaints")" -eq "$3" ]
     }
     says 'fullname TEXT, city TEXT' '{"fullName":"Ann","city":"Rome"}' 1
     [[ $complaints == *"no record has fields of these names: fullname. The records have: fullName, city."* ]]
@@ -202,7 +208,8 @@ run_it() {
     echo "INSERT INTO output (value) SELECT value ->> 'a' FROM batch" >p.sql
     printf '{"payload":"%s"}\n' 1 no 2 no >sample
     run_it --try
-    [ "$status" -eq 77 ] && [ -z "$output" ]
+    [ "$status" -eq 77 ]
+    [ -z "$output" ]
     [[ $complaints == *"malformed JSON"*"line 2 of the sample: fix the SQL, or set on.bad.record=set-aside" ]]
     printf '{"partition":%s,"payload":"%s"}\n' 1 no 0 1 1 2 0 3 >sample
     run_it --try
@@ -273,7 +280,8 @@ SAMPLE
     echo "INSERT INTO output (value) SELECT value FROM batch WHERE value ->> 'amout' > 1" >p.sql
     printf '{"payload":{"amount":%s}}\n' 1 2 >sample
     run_it --try
-    [ "$status" -eq 0 ] && [ -z "$output" ]
+    [ "$status" -eq 0 ]
+    [ -z "$output" ]
     [[ $complaints == "records read: 2, sent: 0, set aside: 0; rows written in tables: 0"$'\n'"If that should be more"* ]]
 }
 
@@ -316,7 +324,8 @@ SAMPLE
     run_it --try
     [ "$status" -eq 1 ]
     [[ $complaints == *'standard input has no records'* ]]
-    grep -v pipeline.sql job.conf >copy.conf && mv copy.conf job.conf
+    grep -v pipeline.sql job.conf >copy.conf
+    mv copy.conf job.conf
     run_it --try
     [ "$status" -eq 78 ]
     [[ $complaints == *"pipeline.sql isn't set"* ]]
