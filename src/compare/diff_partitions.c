@@ -460,7 +460,7 @@ static bool partition_advise(const struct partitions *all, enum table_side side,
 
 /* ---- all tables ---- */
 
-/* For a partition that the other side lacks. An empty key means that it has no partitions itself. */
+/* For a partition that the other side lacks. With an empty key, it has the rows itself. */
 static bool partition_needs_advice(const struct partitions *all, const struct partition *part)
 {
     return part->key[0] == '\0' || partition_has_topic(all, part);
