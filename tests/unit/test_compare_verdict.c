@@ -56,12 +56,28 @@ static void a_repaired_table_is_equal_only_if_each_row_was_written(void **state)
     assert_int_equal(verdict_of(&table), VERDICT_DIFFERS);
 }
 
+static void each_doubt_alone_keeps_a_table_from_being_equal(void **state)
+{
+    char reason[] = "it has no key";
+
+    (void)state;
+    assert_int_equal(verdict_of(&(struct diff_table){0}), VERDICT_EQUAL);
+    assert_int_equal(verdict_of(&(struct diff_table){.not_compared = reason}), VERDICT_UNPROVEN);
+    assert_int_equal(verdict_of(&(struct diff_table){.err.kind = ERR_DECISION}), VERDICT_UNPROVEN);
+    assert_int_equal(verdict_of(&(struct diff_table){.unproven.size = 1}), VERDICT_UNPROVEN);
+    assert_int_equal(verdict_of(&(struct diff_table){.comparison.unproven.size = 1}),
+                     VERDICT_UNPROVEN);
+    assert_int_equal(verdict_of(&(struct diff_table){.filtered = 1}), VERDICT_UNPROVEN);
+    assert_int_equal(verdict_of(&(struct diff_table){.one_sided = 1}), VERDICT_UNPROVEN);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_row_that_changes_only_in_the_source_differs_only_with_proof),
         cmocka_unit_test(a_missing_row_may_have_come_and_gone_or_be_filtered),
         cmocka_unit_test(a_repaired_table_is_equal_only_if_each_row_was_written),
+        cmocka_unit_test(each_doubt_alone_keeps_a_table_from_being_equal),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -282,6 +282,29 @@ static void a_blob_with_one_wrong_byte_is_refused(void **state)
     assert_false(outbox_unpack(NO_NAME, sizeof(NO_NAME), &batch, &outbox));
 }
 
+static void only_the_parts_that_are_the_inputs_are_filled_in(void **state)
+{
+    struct records records = {0};
+
+    (void)state;
+    records_add(&records, &(struct input_record){.key = text("key"),
+                                                 .value = text("value"),
+                                                 .headers = text("headers")});
+    for (int same = 0; same <= (OUTBOX_KEY | OUTBOX_VALUE | OUTBOX_HEADERS); same++) {
+        struct outbox_record record = {.key = text("own"),
+                                       .value = text("own"),
+                                       .headers = text("own"),
+                                       .same = (uint8_t)same};
+        struct outbox outbox = {.items = &record, .count = 1};
+
+        assert_int_equal(outbox_fill(&outbox, &records, EPOCHS), -1);
+        assert_string_equal(record.key.at, (same & OUTBOX_KEY) != 0 ? "key" : "own");
+        assert_string_equal(record.value.at, (same & OUTBOX_VALUE) != 0 ? "value" : "own");
+        assert_string_equal(record.headers.at, (same & OUTBOX_HEADERS) != 0 ? "headers" : "own");
+    }
+    records_deinit(&records);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -293,6 +316,7 @@ int main(void)
         cmocka_unit_test(a_record_at_the_edges_comes_back_and_none_beyond_them),
         cmocka_unit_test(the_bytes_of_a_compacted_topic_go_into_the_blob),
         cmocka_unit_test(a_blob_with_one_wrong_byte_is_refused),
+        cmocka_unit_test(only_the_parts_that_are_the_inputs_are_filled_in),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
