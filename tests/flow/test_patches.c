@@ -1,0 +1,178 @@
+/* Defects of librdkafka 2.8 that its own interface shows. Each test names its file in
+ * tools/librdkafka. */
+#include "support_mock.h"
+
+#include <arpa/inet.h>
+#include <netdb.h>
+#include <openssl/ssl.h>
+#include <signal.h>
+#include <unistd.h>
+
+enum { WAIT_MS_MAX = 120000, REFUSALS = 100, DAY_S = 86400 };
+
+static void need_patches(void)
+{
+#ifdef ONCESINK_RDKAFKA_STOCK
+    skip();
+#endif
+}
+
+static void conf_set(rd_kafka_conf_t *conf, const char *name, const char *value)
+{
+    assert_int_equal(rd_kafka_conf_set(conf, name, value, NULL, 0), RD_KAFKA_CONF_OK);
+}
+
+static rd_kafka_resp_err_t count_call(void *count)
+{
+    ++*(int *)count;
+    return RD_KAFKA_RESP_ERR_NO_ERROR;
+}
+
+/* client-refused.patch. Only AddressSanitizer is sure to notice the first double free. */
+static void a_refused_client_leaves_its_interceptors_to_the_configuration(void **state)
+{
+    int destroyed = 0;
+
+    (void)state;
+    need_patches();
+    for (int round = 0; round < REFUSALS; round++) {
+        rd_kafka_conf_t *conf = rd_kafka_conf_new();
+        char text[256];
+
+        conf_set(conf, "security.protocol", "SSL");
+        conf_set(conf, "ssl.ca.pem", "half a certificate");
+        conf_set(conf, "log_level", "0");
+        rd_kafka_conf_interceptor_add_on_conf_destroy(conf, "test", count_call, &destroyed);
+        assert_null(rd_kafka_new(RD_KAFKA_PRODUCER, conf, text, sizeof(text)));
+        rd_kafka_conf_destroy(conf);
+    }
+    assert_int_equal(destroyed, REFUSALS);
+}
+
+/* partition-unknown.patch */
+static void a_topic_with_an_error_may_list_unknown_partitions(void **state)
+{
+    const struct rd_kafka_metadata *metadata;
+    rd_kafka_topic_t *topic;
+    struct mock *mock;
+
+    (void)state;
+    need_patches();
+    mock = mock_new(1);
+    mock_topic(mock, "in", 2);
+    mock_topic(mock, "first", 1);
+    mock_feed(mock, "first", 0, 0, 1); /* the feeder is connected */
+    rd_kafka_mock_topic_set_error(mock->cluster, "in", RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE);
+    topic = rd_kafka_topic_new(mock->feeder, "in", NULL);
+    assert_int_equal(rd_kafka_metadata(mock->feeder, 0, topic, &metadata, WAIT_MS_MAX), 0);
+    assert_int_equal(metadata->topics[0].err, RD_KAFKA_RESP_ERR_LEADER_NOT_AVAILABLE);
+    assert_int_equal(metadata->topics[0].partition_cnt, 2);
+    rd_kafka_metadata_destroy(metadata);
+
+    rd_kafka_mock_topic_set_error(mock->cluster, "in", RD_KAFKA_RESP_ERR_NO_ERROR);
+    mock_feed(mock, "in", 1, 0, 1);
+    rd_kafka_topic_destroy(topic);
+    mock_free(mock);
+}
+
+/* Every host is 127.0.0.1, at the port in `port`. A call without a host frees the result. */
+static int resolve_here(const char *host, const char *service, const struct addrinfo *hints,
+                        struct addrinfo **result, void *port)
+{
+    (void)service;
+    (void)hints;
+    if (host == NULL) {
+        freeaddrinfo(*result);
+        return 0;
+    }
+    return getaddrinfo("127.0.0.1", port, &(struct addrinfo){.ai_socktype = SOCK_STREAM}, result);
+}
+
+/* The server's end of a connection. It has a certificate for `host`, which `conf` trusts. */
+static SSL *server_new(const char *host, rd_kafka_conf_t *conf)
+{
+    const unsigned char secret[32] = {1};
+    EVP_PKEY *key = EVP_PKEY_new_raw_private_key(EVP_PKEY_ED25519, NULL, secret, sizeof(secret));
+    X509 *certificate = X509_new();
+    X509_NAME *name = X509_get_subject_name(certificate);
+    SSL_CTX *context = SSL_CTX_new(TLS_server_method());
+    SSL *server = SSL_new(context);
+    BIO *file = BIO_new(BIO_s_mem());
+    char pem[1024] = "";
+
+    X509_NAME_add_entry_by_txt(name, "CN", MBSTRING_ASC, (const unsigned char *)host, -1, -1, 0);
+    X509_set_issuer_name(certificate, name);
+    X509_gmtime_adj(X509_getm_notBefore(certificate), -DAY_S);
+    X509_gmtime_adj(X509_getm_notAfter(certificate), DAY_S);
+    X509_set_pubkey(certificate, key);
+    X509_sign(certificate, key, NULL);
+    assert_int_equal(SSL_use_cert_and_key(server, certificate, key, NULL, 1), 1);
+    PEM_write_bio_X509(file, certificate);
+    BIO_read(file, pem, sizeof(pem) - 1);
+    conf_set(conf, "ssl.ca.pem", pem);
+    BIO_free(file);
+    SSL_CTX_free(context);
+    X509_free(certificate);
+    EVP_PKEY_free(key);
+    return server;
+}
+
+/* Whether a client of `broker` accepts a certificate for `host`. */
+static bool client_accepts(const char *broker, const char *host)
+{
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    socklen_t size = sizeof(address);
+    int listener = socket(AF_INET, SOCK_STREAM, 0);
+    rd_kafka_conf_t *conf = rd_kafka_conf_new();
+    SSL *server = server_new(host, conf);
+    rd_kafka_t *client;
+    char port[8], text[256];
+    bool accepted;
+
+    assert_int_equal(bind(listener, (struct sockaddr *)&address, size), 0);
+    assert_int_equal(listen(listener, 1), 0);
+    assert_int_equal(getsockname(listener, (struct sockaddr *)&address, &size), 0);
+    (void)snprintf(port, sizeof(port), "%d", ntohs(address.sin_port));
+    conf_set(conf, "bootstrap.servers", broker);
+    conf_set(conf, "security.protocol", "SSL");
+    conf_set(conf, "enable.sparse.connections", "false");
+    conf_set(conf, "log_level", "0");
+    rd_kafka_conf_set_opaque(conf, port);
+    rd_kafka_conf_set_resolve_cb(conf, resolve_here);
+    client = rd_kafka_new(RD_KAFKA_PRODUCER, conf, text, sizeof(text));
+    assert_non_null(client);
+
+    SSL_set_fd(server, accept(listener, NULL, NULL));
+    accepted = SSL_accept(server) == 1;
+    rd_kafka_destroy(client);
+    if (accepted) {
+        assert_string_equal(SSL_get_servername(server, TLSEXT_NAMETYPE_host_name), "kafka.test");
+    }
+    close(SSL_get_fd(server));
+    close(listener);
+    SSL_free(server);
+    return accepted;
+}
+
+/* host-final-dot.patch */
+static void a_host_name_may_end_in_a_dot(void **state)
+{
+    (void)state;
+    need_patches();
+    (void)signal(SIGPIPE, SIG_IGN);
+    assert_true(client_accepts("kafka.test", "kafka.test"));
+    assert_true(client_accepts("kafka.test.", "kafka.test"));
+    assert_true(client_accepts("kafka.test.", "kafka.test."));
+    assert_false(client_accepts("kafka.test.", "other.test"));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_refused_client_leaves_its_interceptors_to_the_configuration),
+        cmocka_unit_test(a_topic_with_an_error_may_list_unknown_partitions),
+        cmocka_unit_test(a_host_name_may_end_in_a_dot),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
