@@ -25,7 +25,8 @@ def test_it_compiles_and_the_unit_tests_pass(tmp_path):
             f"apt-get -qy install --no-install-recommends {TOOLS} " + " ".join(f"{name}:arm64" for name in FOR_ARM64),
             "CC=aarch64-linux-gnu-gcc PKG_CONFIG=aarch64-linux-gnu-pkg-config cmake -S /source -B /build -G Ninja"
             " -DCMAKE_SYSTEM_NAME=Linux -DCMAKE_SYSTEM_PROCESSOR=aarch64 -DCMAKE_CROSSCOMPILING_EMULATOR=qemu-aarch64"
-            " -DCMAKE_BUILD_TYPE=Debug -DCMAKE_COMPILE_WARNING_AS_ERROR=ON -DONCESINK_FAILPOINTS=ON",
+            " -DCMAKE_BUILD_TYPE=Debug -DCMAKE_COMPILE_WARNING_AS_ERROR=ON -DONCESINK_FAILPOINTS=ON -DONCESINK_HARDENING=ON",
+            "grep -c -e -mbranch-protection /build/compile_commands.json",
             "ninja -C /build -j $(nproc) -k 0 --quiet",
             "qemu-aarch64 /build/oncesinkd --version",
             "mount -t devpts devpts /dev/pts; "     # some tests open a terminal

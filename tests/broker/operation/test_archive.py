@@ -12,6 +12,7 @@ import subprocess
 
 import pytest
 
+from hardening import assert_compiled_hardened, assert_linked_hardened
 from machine import CHECKOUT
 from one_row import one_row_copied
 from postgres import Postgres
@@ -172,6 +173,11 @@ def test_a_child_gets_none_of_the_jobs_files(root, secured, tmp_path):
         inherited.flush()
         subprocess.run([root.tree / "bin/oncesinkd", "job.conf"], cwd=tmp_path, pass_fds=[inherited.fileno()], timeout=120)
     assert "job.conf" not in (tmp_path / "files").read_text()
+
+
+def test_its_programs_are_hardened(root):
+    assert_linked_hardened(root.tree / "bin")
+    assert_compiled_hardened(TOOL["BUILD"])
 
 
 def test_no_file_names_the_builds_folders(root):

@@ -15,6 +15,7 @@ from bare_debian import BareDebian, mirror
 from control_group import MemoryLimit
 from dockerfile import BUILD_STAGE, LAST_STAGE, follow, make_context
 from full import in_full_size
+from hardening import assert_linked_hardened
 from machine import CHECKOUT, Machine
 from manual import blocks
 from mysql import MySQL
@@ -49,6 +50,11 @@ def files_of_ours(machine):
 def test_lintian_finds_no_error(package):
     found = subprocess.run(["lintian", "--fail-on=error", package], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     assert found.returncode == 0, found.stdout
+
+
+def test_its_programs_are_hardened(package, tmp_path):
+    subprocess.run(["dpkg-deb", "--extract", package, tmp_path], check=True)
+    assert_linked_hardened(tmp_path / "usr/bin")
 
 
 def test_it_installs_upgrades_and_goes(package, new_job):
