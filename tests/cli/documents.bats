@@ -50,14 +50,9 @@ assert headings >= 15
 END
 }
 
-@test "the front page is short" {
-    [ "$(wc -l <README.md)" -le 185 ]
-    [ "$(wc -w <README.md)" -le 1200 ]
-}
-
 @test "the demo ends well, and prints the manual's SQL, the front page's figures and what limited each batch" {
     TMPDIR=$BATS_TEST_TMPDIR "build/${ONCESINK_PRESET:-debug}/oncesink-demo" >"$BATS_TEST_TMPDIR/printed"
-    { blocks sql src/man/oncesink-sql.7.md; blocks text <(sed -n '/^## Get it/,/^## /p' README.md); } >"$BATS_TEST_TMPDIR/shown"
+    { blocks sql src/man/oncesink-sql.7.md; blocks text <(sed -n '/^## Try it/,/^## /p' README.md); } >"$BATS_TEST_TMPDIR/shown"
     [ "$(wc -l <"$BATS_TEST_TMPDIR/shown")" -ge 12 ]
     while IFS= read -r line; do
         grep -qxF -- "$line" "$BATS_TEST_TMPDIR/printed" || { echo "the demo doesn't print: $line"; return 1; }

@@ -42,16 +42,16 @@ UNLISTED = {
 # None: it has no words of its own to look up.
 RELAYED: dict[str, list[str | None]] = {
     "client_events.c": ["security.protocol may have to be", None],  # librdkafka's log
-    "config_quotes.c": ["belongs to the value"],
+    "config_quotes.c": ["has a blank at an end, or what looks like one, which belongs to the value"],
     "config_renew.c": ["stays as it was"],
     "copy_warning.c": [None],  # its callers count
     "database.c": ["has a foreign key to"],
-    "database_limit.c": ["fails even with one row"],
+    "database_limit.c": ["fails even with one row in each query"],
     "database_shared.c": ["writes the missing rows again"],
     "drift.c": [None],  # drift_add_sign(), whose callers count
     "log.c": ["nobody read the log"],
     "output_table_source.c": ["may differ from its source now"] * 2,
-    "patterns.c": ["isn't there any more"],
+    "patterns.c": ["isn't there any more: the job goes on without it"],
     "postgres.c": ["PostgreSQL doesn't answer"],
     "second_writer.c": ["both read the records between"],
     "sink.c": [None],  # --from-connect repeats the comments that it prints
@@ -60,18 +60,19 @@ RELAYED: dict[str, list[str | None]] = {
     "target.c": ["gives the topics ... the same table"],
     "topic_pause.c": [None],  # the ledger's error
     "topics_inputs.c": ["both read the records between"],
-    "topics_definition.c": ["isn't there: the job goes on"],
+    "topics_definition.c": ["isn't there: the job goes on without it"],
 }
 RELAYS = re.compile(r"(%s|\W|input|waiting)*$|%s: %s; trying again%s|%s.* Signs of drift", re.I)
 
 # Quotes that fit several warnings, and how many: a new warning can't hide behind an old quote.
 SHARED = {
-    "isn't there": 2, "waiting for it for": 2, "a transaction is open": 3, "set aside": 5,
-    "nothing came": 2, "take each other's place": 2, "may differ from its source now": 2,
-    "became the default": 3, "gets Debezium's placeholder": 2, "a recovery would then stop": 2,
-    "both read the records between": 3, "carries out no rules": 2, "its WAL": 2, "no thread": 2,
-    "with a new producer": 2, "the service manager": 3, "has no effect": 5, "should be below": 2,
-    "the first batch of this new ledger": 2, "belongs to the value": 2, "is new and empty": 2,
+    "waiting for it for ... s": 2, "a transaction is open": 3, "is set aside": 2,
+    "records ... take each other's place": 2, "may differ from its source now": 2,
+    "became the default of the column": 3, "gets Debezium's placeholder": 2,
+    "a recovery would then stop": 2, "both read the records between": 3,
+    "Oncesink carries out no rules": 2, "with a new producer": 2, "the service manager": 3,
+    "has no effect": 5, "should be below": 2, "the first batch of this new ledger": 2,
+    "has ..., which belongs to the value": 2, "the table ... is new and empty": 2,
     "The key counts": 2, "U+0000": 2, "U+FFFD": 2,
 }
 
@@ -116,6 +117,8 @@ def faults(top: pathlib.Path) -> Iterator[str]:
     warnings = []
 
     for quote in [*quotes, *quotes_of(top / "src/man/oncesink-recover.8.md"),
+                  *re.findall(r"The message (?:says|begins with) `(.*?)`",
+                              (top / "src/man/oncesink-compare.7.md").read_text()),
                   *(words for group in RELAYED.values() for words in group if words)]:
         if not says(texts, quote):
             yield f"no message says: {quote}"

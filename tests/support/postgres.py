@@ -63,6 +63,11 @@ class Database:
         assert ran.returncode == 0, ran.stderr
         return ran.stdout
 
+    def shown(self, query):
+        """The answer as a person sees it in psql, without the blanks at the lines' ends."""
+        table = self.run(f"\\pset format aligned\n\\pset tuples_only off\n{query}")
+        return "".join(f"{line.rstrip()}\n" for line in table.splitlines() if line)
+
     def rows(self, query):
         lines = self.run(f"SELECT row_to_json(t) FROM ({query}) t").split("\n")[:-1]
         return [tuple(json.loads(line).values()) for line in lines]

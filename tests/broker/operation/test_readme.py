@@ -64,7 +64,9 @@ def follow(machine, kafka):
 
 @pytest.fixture(scope="module")
 def copied(follow):
-    return follow(blocks("oncesink-mirror.7", "In one cluster")[0])
+    """What the mirror's first run, its status and its audit have said."""
+    run, _, audit, _ = blocks("oncesink-mirror.7", "In one cluster")
+    return follow(run + blocks("oncesink-recover.8", "status")[0] + audit)
 
 
 class Payments:
@@ -183,7 +185,8 @@ def follow_the_outage_and_the_flood(payments, follow, topics):
     feed(3)     # a backlog, however long the steps before took
     follow(outage)
     payments.soon_shows(payments.LOG, paused)
-    payments.shows(f"set +e\n{mend}[ $? = 77 ]", choice)
+    said = payments.shows(f"set +e\n{mend}[ $? = 77 ]", choice)
+    assert resembles(blocks("oncesink-recover.8", "mend")[0], said), said
     follow(accept)
     payments.soon_shows(payments.LOG, passed)
     payments.await_true("SELECT lag = 0 FROM lag WHERE topic = 'payments' AND partition = 0")
@@ -221,17 +224,21 @@ def test_the_tutorial_shows_what_its_commands_print(payments, follow, topics):
     follow(*step("CLEANING UP"))
 
 
-def test_one_line_puts_a_topic_into_sqlite(follow, topics):
-    topics("create_topics", topics={"clicks": {"partitions": 1}})
-    follow(f"""echo '{{"page": "/cart", "ms": 12}}' | kafka-console-producer.sh --bootstrap-server {ADDRESS} --topic clicks""")
+def test_one_line_puts_a_topic_into_sqlite(follow):
+    run, log, query, rows = blocks("oncesink-sqlite.7", "Try it")
+    said = follow(run + query)
+    assert resembles(log + rows, said), said
+    assert block("A topic in sqlite3").splitlines()[0] == run.splitlines()[-1]
     said = follow(block("A topic in sqlite3"))
-    assert re.search(r"│ +page +│ +ms +│.*│ /cart +│ +12 ", said, re.S), said
+    assert re.search(r"│ +page +│ +ms +│.*│ /cart +│ +12 ", said, re.S) and said.count("/cart") == 1, said
 
 
 def test_the_mirror_copies_every_record(copied, topics):
     result = topics("check", routes=ROUTES, partitioner="same")
     assert result["clean"] and result["out"] == RECORDS, result
-    assert f"{RECORDS:,} records in" in copied, copied
+    assert f"{RECORDS:,} records in" in copied and f"exactly once, with {RECORDS:,} records" in copied, copied
+    _, log, _, proof = blocks("oncesink-mirror.7", "In one cluster")
+    assert resembles(log + blocks("oncesink-recover.8", "status")[1] + proof, copied), copied
 
 
 def test_the_job_with_sql_counts_every_sale(machine, follow, topics):
@@ -257,7 +264,7 @@ def test_the_same_job_goes_on_as_a_service(machine, follow, copied, topics):
 @in_full_size
 def test_the_debezium_guide_leads_to_an_equal_copy(machine, kafka, source, new_capture, database, name):
     """test_debezium.py looks closer, with the build under test."""
-    _, commands = blocks(GUIDE, "2. The job")
+    _, commands, _ = blocks(GUIDE, "2. The job")
     check, run = commands.splitlines()
     orders = "SELECT id, total::float, day FROM orders ORDER BY id"
     source.run("CREATE TABLE orders (id int PRIMARY KEY, total numeric(12,2), day date);"

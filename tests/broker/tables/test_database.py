@@ -9,7 +9,7 @@ import time
 import pytest
 
 from job import MODES
-from manual import blocks
+from manual import blocks, resembles
 from recover import recover
 from service import SLOWNESS, program
 from sql_case import Case
@@ -40,7 +40,7 @@ def await_table(case, database, query, expected):
 
 
 def test_the_first_table_of_the_manual_with_its_permissions(postgres, topics, tmp_path, name):
-    table, settings, _ = blocks("oncesink-postgres.7", "The first table")
+    table, settings, _, checked, _, produce, query, rows = blocks("oncesink-postgres.7", "The first table")
     permissions, = blocks("oncesink-postgres.7", "Permissions")
     reports = postgres.create("reports")
     reports.run(f"REVOKE ALL ON DATABASE reports FROM PUBLIC; CREATE ROLE loader LOGIN PASSWORD 'p'; {table}")
@@ -53,7 +53,12 @@ def test_the_first_table_of_the_manual_with_its_permissions(postgres, topics, tm
     assert code != 0 and "oncesink-postgres(7), Permissions" in said, said
     reports.run(permissions)
     assert call(case, "--check=brokers")[0] == 0, case.service.log()
-    case.feed(("7", {"shop": "Oslo", "cents": 1250}), ("8", {"shop": "Bern"}), ("8", None))
+    said = case.service.log().replace(f"{name}-in", "purchases").replace("127.0.0.1", "localhost")
+    assert resembles(checked, said), said
+    case.feed(*re.findall(r"^(\d+)\|(.*)", produce, re.M))
+    case.until_end()
+    assert reports.shown(query) == rows
+    case.feed(("8", None))
     case.until_end()
     assert reports.rows("SELECT id, shop, cents, ordered IS NOT NULL FROM purchases") == [(7, "Oslo", 1250, True)]
 

@@ -14,7 +14,7 @@ import postgres_tables
 from copies import GUIDE, Copy, await_equal, differences, guide_connector, guide_reader, guide_settings, texts_as
 from debezium import MARK, Apicurio
 from full import in_full_size
-from manual import blocks
+from manual import blocks, resembles
 from mysql import MariaDB
 from postgres_tables import LONG
 from recover import recover
@@ -50,7 +50,7 @@ INSERT INTO offers VALUES (2, NULL, '14 months 3 days');
 
 
 def test_the_readme_shows_the_job_of_the_guide():
-    lines, _ = blocks(GUIDE, "2. The job")
+    lines, *_ = blocks(GUIDE, "2. The job")
     assert len(lines.splitlines()) == 9
     readme = (pathlib.Path(__file__).resolve().parents[3] / "README.md").read_text()
     assert f"```ini\n{lines}```" in readme
@@ -65,7 +65,7 @@ def typed(line, job, *more):
 
 
 def test_the_job_of_the_guide_keeps_a_copy_of_a_database(source, new_capture, database, whole_database_job, name):
-    _, compare = blocks(GUIDE, "3. Compare")
+    _, compare, verdicts, update, query, updated = blocks(GUIDE, "3. Compare")
     plan, repair = blocks("oncesink-drift.7", "Repair")[0].splitlines()
     plan_deletes, delete = blocks("oncesink-drift.7", "After a lost slot")[0].splitlines()
     database.run(f"CREATE ROLE {name} LOGIN PASSWORD 'p'; ALTER DATABASE {database.name} OWNER TO {name}")
@@ -76,13 +76,18 @@ def test_the_job_of_the_guide_keeps_a_copy_of_a_database(source, new_capture, da
     capture.catch_up()
 
     assert whole_database_job.run("--check=brokers") == 0, whole_database_job.log()
-    assert 'CREATE TABLE IF NOT EXISTS "public"."orders"' in whole_database_job.log()
+    said = whole_database_job.log().replace(f"{database.name} at", "copy at").replace(name, "shop")
+    said = said.replace("127.0.0.1", "localhost")
+    assert 'CREATE TABLE IF NOT EXISTS "public"."orders"' in said and resembles(blocks(GUIDE, "2. The job")[2], said), said
     assert database.types() == {}
 
     whole_database_job.start()
     await_equal(whole_database_job, source, database)
     answer = typed(compare, whole_database_job)
-    assert answer.code == 0 and "public.orders" in answer.text, answer
+    assert answer.code == 0 and resembles(verdicts, answer.text), answer
+    source.run(update)
+    await_equal(whole_database_job, source, database)
+    assert database.shown(query) == updated
 
     source.run(f"ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO {name}_reader; {CHANGES}")
     capture.catch_up()
