@@ -124,7 +124,9 @@ def free_ports(count):
 
 class Kafka:
     READY_S_MAX = 180       # of a machine that builds something else meanwhile
+    READY = b"Kafka Server started"
     options = ()            # of the JVM
+    java = staticmethod(java)
 
     def __init__(self, memory="512m", proxied=False, cluster_id="MkU3OEVBNTcwNTJENDM2Qg",
                  **properties):
@@ -177,7 +179,7 @@ class Kafka:
 
     def format(self, *arguments):
         subprocess.run(
-            java("128m", SHORT_LIVED, "kafka.tools.StorageTool", "format",
+            self.java("128m", SHORT_LIVED, "kafka.tools.StorageTool", "format",
                        "-t", self.cluster_id, "-c", str(self.file),
                        *arguments),
             check=True, stdout=subprocess.DEVNULL, stderr=self.log_path.open("ab"),
@@ -199,7 +201,7 @@ class Kafka:
         self._mark = self.log_path.stat().st_size
         with self.log_path.open("ab") as log:
             self.process = subprocess.Popen(
-                java(self.memory, *self.options, "kafka.Kafka", str(self.file)), stdout=log, stderr=log,
+                self.java(self.memory, *self.options, "kafka.Kafka", str(self.file)), stdout=log, stderr=log,
                 stdin=subprocess.DEVNULL, cwd=self.dir, preexec_fn=die_with_parent)
 
     def await_ready(self):
@@ -209,7 +211,7 @@ class Kafka:
                 break
             with self.log_path.open("rb") as log:
                 log.seek(self._mark)
-                if b"Kafka Server started" in log.read():
+                if self.READY in log.read():
                     return
             time.sleep(0.05)
         raise RuntimeError("Kafka didn't start:\n" + self.log_tail())
