@@ -202,7 +202,8 @@ static void drift_compare_fields(struct drift *drift, struct source_table *now)
     struct buffer retyped = {0};
     struct buffer gone = {0};
 
-    for (struct source_field *field = now->fields; field < now->fields + now->count; field++) {
+    for (size_t i = 0; i < now->count; i++) {
+        struct source_field *field = &now->fields[i];
         const struct source_field *before = source_table_field(old, field->name);
 
         field->has_joined_key =
