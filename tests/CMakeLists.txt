@@ -52,11 +52,16 @@ file(GLOB fuzzers CONFIGURE_DEPENDS fuzz/fuzz_*.c)
 foreach(fuzzer IN LISTS fuzzers)
   cmake_path(GET fuzzer STEM name)
   string(REPLACE "fuzz_" "" subject ${name})
-  add_executable(${name} ${fuzzer} fuzz/replay.c)
+  add_executable(${name} ${fuzzer})
   set_target_properties(${name} PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/tests/fuzz)
   # LLVMFuzzerTestOneInput is called by libFuzzer, which has no header for it.
   target_compile_options(${name} PRIVATE -Wno-missing-prototypes)
   target_link_libraries(${name} PRIVATE oncesink)
+  if(ONCESINK_SANITIZE MATCHES fuzzer) # for fuzz/run.sh
+    target_link_options(${name} PRIVATE -fsanitize=fuzzer)
+    continue()
+  endif()
+  target_sources(${name} PRIVATE fuzz/replay.c)
   add_test(NAME fuzz/${subject} COMMAND ${name} ${CMAKE_CURRENT_SOURCE_DIR}/fuzz/corpus/${subject}
            WORKING_DIRECTORY ${CMAKE_BINARY_DIR})
   set_tests_properties(fuzz/${subject} PROPERTIES LABELS fuzz TIMEOUT 600

@@ -1,8 +1,5 @@
 /* Fuzzes a connector's file for --from-connect. Whatever the text is, the output reads as a file of
- * settings if all was translated. Otherwise it is empty, or no job reads it.
- *
- * By itself (libFuzzer): clang -fsanitize=fuzzer,address with the library's sources; in tests
- * tests/fuzz/replay.c runs the corpus. */
+ * settings if all was translated. Otherwise it is empty, or no job reads it. */
 #include "base/log.h"
 #include "base/mem.h"
 #include "config/config.h"

@@ -4,10 +4,7 @@
  *   - or they become JSON that a parser takes, within the limit, and no object has a name twice.
  *     What the encoder makes of it, if it does, is decoded to the same JSON.
  *
- * A Duration isn't among them: it is a number, whose last digits may get lost.
- *
- * By itself (libFuzzer): clang -fsanitize=fuzzer,address with the library's sources; in tests
- * tests/fuzz/replay.c runs the corpus. */
+ * A Duration isn't among them: it is a number, whose last digits may get lost. */
 #include "formats/decoded.h"
 #include "formats/proto.h"
 

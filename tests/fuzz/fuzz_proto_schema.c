@@ -1,8 +1,5 @@
 /* Fuzzes schemas of Protobuf, as .proto text and compiled. Whatever the bytes are, they are refused
- * with a message of one line, or they make a schema that records can be read with.
- *
- * By itself (libFuzzer): clang -fsanitize=fuzzer,address with the library's sources; in tests
- * tests/fuzz/replay.c runs the corpus. */
+ * with a message of one line, or they make a schema that records can be read with. */
 #include "field_check.h"
 
 #include "formats/decoded.h"
