@@ -409,7 +409,7 @@ static bool partition_add_detach(const struct partitions *all, const struct part
         is_due = ok && answers.items[0][0] == 't';
     }
     /* The source may have detached a whole branch. */
-    while (partition_is_outside(all, IN_SOURCE, part->parent) &&
+    while (part->parent->table != NULL && partition_is_outside(all, IN_SOURCE, part->parent) &&
            part->parent->table->relations[IN_SOURCE].id != 0) {
         part = part->parent;
     }
@@ -472,6 +472,7 @@ static bool partition_compare_in_copy(const struct partitions *all, const struct
     if (!partition_is_outside(all, IN_SOURCE, part)) {
         return true;
     }
+    assert(part->parent != NULL);
     for (const struct partition *up = part->parent; up != NULL; up = up->parent) {
         if (up->table != NULL) {
             strlist_add(&part->table->ancestors, mem_text(up->table->name));
