@@ -16,6 +16,7 @@ from job import Job
 from kafka import Kafka
 from members import SHARED
 from orders import OrdersJob
+from shared_sql import POD, TO_TOPIC
 
 ARCHIVES = pathlib.Path(__file__).resolve().parents[1] / "releases"
 CLUSTERS = {"here": "MkU3OEVBNTcwNTJENDM2Qg", "there": "QmVybGluQmVybGluQmVybA"}
@@ -31,12 +32,15 @@ class Case:
     settings: dict = dataclasses.field(default_factory=dict)
     provenance: str = "headers"
     view: str = ""              # a person's, beside a table
+    loses_ledger: bool = False  # before today's program starts
 
     def job(self, name, folder, at, make):
         """at: {cluster: peer}"""
         how = {"settings": self.settings, "make": make}
-        if name == "sql":
+        if name.startswith("sql"):
             return OrdersJob(at["here"], folder, name, make=make, **self.settings)
+        if name.startswith("shared-sql"):
+            return OrdersJob(at["here"], folder, name, "transactional", TO_TOPIC, make=make, **self.settings)
         if name == "mirror":
             how["outputs_at"] = at["there"]
         if name == "set-aside":
@@ -45,6 +49,7 @@ class Case:
 
 
 TRANSACTIONAL = {"delivery.mode": "transactional"}
+MEMBERS = {"kept": SHARED, "lost": POD}     # by what becomes of the ledger
 OLD_VIEW = """CREATE VIEW where_is AS SELECT r.batch, b.state, o.topic, o.partition, o.fence_offset, o.until_offset
 FROM oncesink_batch_range r JOIN oncesink_batch b USING (batch) JOIN oncesink_batch_output o USING (batch);"""
 VIEW = """CREATE VIEW where_is AS SELECT r.batch, b.state, o.topic, o.partition, o.next_offset
@@ -63,6 +68,11 @@ SINCE_0_2 = EACH | {
     "shared": Case("transaction-before-commit", SHARED),
     "mirror": Case("deliver-middle"),
 }
+SINCE_0_6 = SINCE_0_2 | {
+    "sql-sending": Case("deliver-middle"),
+    **{f"shared-{kind}-{moment}-{ledger}": Case(f"transaction-{moment}-commit", settings, loses_ledger=ledger == "lost")
+       for kind in ("copy", "sql") for moment in ("before", "after") for ledger, settings in MEMBERS.items()},
+}
 CASES = {
     "0.1": EACH | {
         "headers": Case("deliver-middle", view=OLD_VIEW),
@@ -72,7 +82,7 @@ CASES = {
     "0.3": SINCE_0_2,
     "0.4": SINCE_0_2,
     "0.5": SINCE_0_2,
-    "0.6": SINCE_0_2,
+    "0.6": SINCE_0_6,
 }
 WITH_TABLES = ["0.3", "0.4", "0.5", "0.6"]  # these have the cases of release_tables.py and release_values.py, too
 

@@ -12,7 +12,8 @@ import subprocess
 import uuid
 
 from postgres import postgres_program
-from service import Service
+from release_ledgers import MEMBERS
+from service import Service, wait_until
 from sql_case import encoded
 
 # NAME is the job's name. The table without a key shows a row that came twice.
@@ -34,6 +35,7 @@ GRANT USAGE ON SCHEMA public TO "{role}";
 GRANT SELECT, INSERT, UPDATE, DELETE ON oncesink_job, "NAME-orders" TO "{role}";
 GRANT INSERT ON "NAME-log" TO "{role}";
 """
+SHARED_RIGHTS = "SELECT, INSERT, UPDATE, DELETE ON oncesink_offset, oncesink_set_aside"
 TO_DATABASE = """
 INSERT INTO db."NAME-orders" (id, shop, price, paid, at, local, tags, grid, doc, raw, oncesink_deletes)
 SELECT key, value ->> 'shop', field(value, 'price'), value ->> 'paid', value ->> 'at', value ->> 'local',
@@ -74,13 +76,25 @@ class TableCase:
     sql: str = ""               # none: output.table
     in_database: bool = True
     refuses: bool = False       # PostgreSQL refuses a row of the second lot
+    settings: dict = dataclasses.field(default_factory=dict)
+    loses_ledger: bool = False  # before today's program starts
 
 
-TABLE_CASES = {
+KINDS = {"follow": {}, "rows": {"sql": TO_DATABASE}, "refused": {"refuses": True}}
+SINCE_0_3 = {
     "table": TableCase("stage-after-commit", IN_LEDGER, in_database=False),
     **{f"{name}-{moment}": TableCase(f"database-{moment}-commit", **how) for moment in ("before", "after")
-       for name, how in {"follow": {}, "rows": {"sql": TO_DATABASE}, "refused": {"refuses": True}}.items()},
+       for name, how in KINDS.items()},
 }
+TABLE_CASES = SINCE_0_3 | {
+    **{f"shared-{name}-{moment}-{ledger}":
+       TableCase(f"database-{moment}-commit", **how, settings=settings, loses_ledger=ledger == "lost")
+       for name, how in KINDS.items() for moment in ("before", "after") for ledger, settings in MEMBERS.items()},
+}
+
+
+def table_cases(release):
+    return SINCE_0_3 if release in ("0.3", "0.4", "0.5") else TABLE_CASES
 
 
 class TableJob:
@@ -93,7 +107,7 @@ class TableJob:
         self.error = f"{job}-error"
         self.service = Service(pathlib.Path(folder) / job, {
             "job.name": job, "bootstrap.servers": topics.bootstrap, "input.topics": ",".join(self.tables),
-            "error.topic": self.error, "batch.interval.ms": 200})
+            "error.topic": self.error, "batch.interval.ms": 200, **self.case.settings})
         settings = self.service.settings
         if self.case.sql:
             (self.service.folder / "pipeline.sql").write_text(self.case.sql.replace("NAME", name))
@@ -107,6 +121,8 @@ class TableJob:
             self.database = postgres.create(role)
             self.database.run(dump or IN_DATABASE.replace("NAME", name))
             self.database.run(GRANTS.format(role=role).replace("NAME", name))
+            if "group.share" in settings:   # the release creates its tables; today's program may only use them
+                self.database.run(f'GRANT {SHARED_RIGHTS if dump else "CREATE ON SCHEMA public"} TO "{role}"')
             settings["output.database"] = self.database.address_for(f"{role}:p")
 
     def feed(self, lot):
@@ -122,14 +138,25 @@ class TableJob:
     def until_end(self):
         assert self.service.run("--until-end") == 0, self.service.log_tail()
 
+    def dead_letters(self):
+        def committed():
+            return self.topics("tally", name=tally, topics=[self.error], isolation="read_committed", any=True)["records"]
+        if "group.share" not in self.case.settings:
+            return self.topics("ends", topics=[self.error])[self.error]["0"]["high"]
+        tally = uuid.uuid4().hex
+        if self.case.refuses:
+            wait_until(committed)   # a transaction's markers come after the answer to its commit
+        count = committed()
+        self.topics("tally", name=tally, close=True)
+        return count
+
     def whole(self):
         """The rows of each table as texts, and how many records the error topic has."""
         def lines(table):
             if self.case.in_database:
                 return self.database.run(f'COPY "{table}" TO STDOUT').splitlines()
             return [json.dumps(tuple(row)) for row in self.service.rows(f'SELECT * FROM "{table}"')]
-        return {"refused": self.topics("ends", topics=[self.error])[self.error]["0"]["high"],
-                **{table: sorted(lines(table)) for table in self.tables}}
+        return {"refused": self.dead_letters(), **{table: sorted(lines(table)) for table in self.tables}}
 
 
 def dump_of(database):
@@ -148,7 +175,8 @@ def run_table_case(name, folder, twins_folder, topics, postgres):
     twin.until_end()
     count = job.feed(LOTS[1] + [REFUSED] * job.case.refuses)
     assert job.service.run(failpoint=f"{job.case.killed}:kill") == -9, job.service.log_tail()
-    assert job.service.in_doubt()["planned"] == count
+    if "group.share" not in job.case.settings:  # a member's ledger shows no such batch
+        assert job.service.in_doubt()["planned"] == count
     twin.until_end()
     job.feed(LOTS[2])
     twin.until_end()

@@ -4,11 +4,20 @@ import json
 
 import pytest
 
+from full import FULL
+from orders import is_bad
 from recover import recover
 from release_costs import COST_CASES, WITH_COSTS, costs_of
 from release_ledgers import ARCHIVES, CASES, FIRST, SECOND, WITH_TABLES, Left
-from release_tables import TABLE_CASES, left_table_job
+from release_tables import left_table_job, table_cases
 from release_values import COLUMNS, ValuesJob, changes_on_purpose
+from shared_sql import lose_ledger
+
+SHARED_IN_CI = ["shared-copy-after-lost", "shared-sql-after-lost", "shared-refused-after-lost", "shared-rows-before-kept"]
+
+
+def chosen(names):
+    return [name for name in names if FULL or name in SHARED_IN_CI or not name.startswith("shared-")]
 
 
 @pytest.fixture(scope="module")
@@ -27,19 +36,24 @@ def left_by(peer, tmp_path_factory):
         last.close()
 
 
-@pytest.mark.parametrize("release, name", [(release, name) for release, cases in CASES.items() for name in cases])
+@pytest.mark.parametrize("release, name", [(release, name) for release, cases in CASES.items() for name in chosen(cases)])
 def test_each_record_is_there_once(left_by, release, name):
     case, left = CASES[release][name], left_by(release)
     job = left.job(name)
     count = FIRST + (SECOND if case.killed else 0)
+    if case.loses_ledger:
+        lose_ledger(job.service)
     if name == "shared":
         job.service.start()
         job.await_committed(count)
         job.service.stop()
     else:
         assert job.service.run("--until-end") == 0, job.service.log_tail()
-    if name == "sql":
+    if name.startswith("sql"):
         job.assert_complete(count)
+    elif name.startswith("shared-sql"):
+        bad = sum(map(is_bad, range(count)))
+        assert job.check(count) == {"output": count - bad, "error": bad, "doubled": 0, "missing": 0, "wrong": 0}
     else:
         job.assert_exactly_once(count, provenance=case.provenance,
                                 absent=[["set-aside-in", 0, count // 3]] if name == "set-aside" else [])
@@ -51,10 +65,13 @@ def test_each_record_is_there_once(left_by, release, name):
     assert answer.code == 0, answer
 
 
-@pytest.mark.parametrize("release, name", [(release, name) for release in WITH_TABLES for name in TABLE_CASES])
+@pytest.mark.parametrize("release, name", [(release, name) for release in WITH_TABLES
+                                           for name in chosen(table_cases(release))])
 def test_tables_become_what_the_release_would_have_made_of_them(left_by, postgres, release, name):
     left = left_by(release)
     job, whole = left_table_job(name, left.folder / "jobs", left.at["here"], postgres)
+    if job.case.loses_ledger:
+        lose_ledger(job.service)
     job.until_end()
     assert job.whole() == whole, job.service.log_tail()
     job.service.close_ledger()
