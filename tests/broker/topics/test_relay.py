@@ -5,6 +5,7 @@ import time
 import pytest
 
 from fidelity import as_record, assert_a_circle_is_noticed, assert_every_shape_arrives, fidelity_job
+from recover import do, ends, run_to_end
 from service import PATCHED
 
 # name → Job's arguments
@@ -100,6 +101,22 @@ def test_a_full_producer_sends_what_lingers(new_job):
     job.feed(200_000, size=20, style="plain")
     assert job.service.run("--until-end", timeout_s=120) == 0
     job.assert_exactly_once(200_000)
+
+
+def test_an_emptied_topic_is_refilled_from_its_copy_as_the_manual_says(new_job, topics):
+    there = new_job()
+    (source, target), = there.routes.items()
+    there.feed(30)
+    run_to_end(there)
+    topics("delete_records", before={source: ends(topics, source)})
+    back = new_job(settings={"input.topics": target, "output.topic": source, "output.provenance": "positions"})
+    run_to_end(back)
+    assert sum(ends(topics, source).values()) == 60
+
+    do("skip", there.service.ledger, there.service.file, "--to-end", "--input", source, "--reason", "refill")
+    there.feed(6, first=30)
+    run_to_end(there)
+    assert sum(ends(topics, target).values()) == 36
 
 
 def test_two_jobs_that_copy_in_a_circle_are_noticed(new_job):
