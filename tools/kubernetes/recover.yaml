@@ -16,7 +16,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   containers:
   - name: recover
-    image: registry.example.com/oncesink:0.6
+    image: registry.example.com/oncesink:0.7
     command: [sleep, infinity]
     workingDir: /var/lib/oncesink
     resources:
