@@ -1,3 +1,4 @@
+import java.time.Duration;
 import java.util.Map;
 import java.util.Properties;
 import java.util.concurrent.ConcurrentHashMap;
@@ -8,16 +9,28 @@ import org.apache.kafka.common.serialization.ByteArrayDeserializer;
 import org.apache.kafka.common.serialization.ByteArraySerializer;
 
 /**
- * Makes the clients. One Admin per broker lives as long as the process; consumers and producers
+ * Makes the clients. One Admin per broker lives as long as it is used; consumers and producers
  * belong to the command that asked for them, which closes them.
  */
 final class Clients {
     private static final Map<String, Admin> ADMINS = new ConcurrentHashMap<>();
+    private static final Map<String, Long> USED_NS = new ConcurrentHashMap<>();
+    private static final long IDLE_NS_MAX = Duration.ofSeconds(30).toNanos();
 
     private Clients() {
     }
 
+    /** An Admin whose broker has ended would reconnect without end. No command may be running. */
+    static void closeIdleAdmins() {
+        USED_NS.forEach((bootstrap, usedNs) -> {
+            if (System.nanoTime() - usedNs > IDLE_NS_MAX && ADMINS.containsKey(bootstrap)) {
+                ADMINS.remove(bootstrap).close(Duration.ZERO);
+            }
+        });
+    }
+
     static Admin admin(String bootstrap) {
+        USED_NS.put(bootstrap, System.nanoTime());
         return ADMINS.computeIfAbsent(bootstrap, servers -> {
             Properties settings = new Properties();
             settings.put("bootstrap.servers", servers);

@@ -151,6 +151,9 @@ public final class Peer {
                 peer.stop(id, request.get("target").asLong());
                 continue;
             }
+            if (RUNNING.isEmpty()) {
+                Clients.closeIdleAdmins();
+            }
             AtomicBoolean flag = new AtomicBoolean();
             RUNNING.put(id, flag);
             threads.execute(() -> peer.run(id, name, new Call(request, flag)));
