@@ -27,7 +27,8 @@ static const char UNNAMED[] =
     "no event has named its source table. The topic may be missing or empty: check input.topics. "
     "Start the job with source.database. Flattened events "
     "need the __debezium headers of a recent connector, this setting there, and then a new event: "
-    "transforms.NAME.add.fields=op,db,table,source.ts_ms,source.snapshot,source.file,source.pos";
+    "transforms.NAME.add.fields=op,db,table,source.ts_ms,source.snapshot,source.file,source.pos "
+    "(with a table that has no key, first read oncesink-events(7), Flattened events)";
 
 /* ---- the server ---- */
 
