@@ -156,6 +156,11 @@ static bool inputs_begin(struct topics *topics, struct new_inputs *added, enum o
         return false;
     }
     inputs_warn_of_group(topics, added);
+    if (from == OFFSET_AT_TIME &&
+        topics->runtime->config->start_ms > clock_wall_ms(&topics->runtime->clock)) {
+        log_warning("input.start is in the future. The job doesn't wait for that time: a new input "
+                    "begins at its present end, as with latest");
+    }
     if (topics->inputs.count > 0) {
         const char *where = from == OFFSET_LOG_START ? "they are read from their beginning"
                                                      : "auto.offset.reset says where they begin";

@@ -400,8 +400,9 @@ bool postgres_job_find_other(struct postgres *postgres, const struct config *con
     return true;
 }
 
-bool postgres_job_find_ahead(struct postgres *postgres, const char *job, const char *tables,
-                             const struct shared_offsets *next, char **warning_out, struct err *err)
+bool postgres_job_find_ahead(struct postgres *postgres, const struct config *config,
+                             const char *tables, const struct shared_offsets *next,
+                             char **warning_out, struct err *err)
 {
     enum { JOB, TOPIC, PARTITION, OFFSET };
     static const char MAY_READ[] =
@@ -421,10 +422,11 @@ bool postgres_job_find_ahead(struct postgres *postgres, const char *job, const c
     sql = mem_print("SELECT job, o.* FROM oncesink_job j, LATERAL (SELECT * FROM "
                     "jsonb_to_recordset(CASE ledger WHEN '" SHARED "' THEN '[]' ELSE offsets END) "
                     "AS i (topic text, partition int, \"offset\" bigint) %s) o "
-                    "WHERE " TABLES_SQL " = '[]' OR (job, topic) IN (SELECT job, t ->> 'topic' "
+                    "WHERE %s OR (job, topic) IN (SELECT job, t ->> 'topic' "
                     "FROM oncesink_job, jsonb_array_elements(" TABLES_SQL ") t "
                     "WHERE t IN (SELECT jsonb_array_elements('%s'))) ORDER BY written DESC, 2, 3",
-                    postgres_is_true(postgres, 0, 1) ? OF_SHARED : "", tables);
+                    postgres_is_true(postgres, 0, 1) ? OF_SHARED : "",
+                    config->start_takeover ? TABLES_SQL " = '[]'" : "false", tables);
     if (!postgres_run(postgres, sql, err)) {
         return false;
     }
@@ -435,12 +437,14 @@ bool postgres_job_find_ahead(struct postgres *postgres, const char *job, const c
             shared_offsets_find(next, postgres_text(postgres, row, TOPIC),
                                 (int32_t)postgres_number(postgres, row, PARTITION));
 
-        if (ours != NULL && offset > ours->next_offset && strcmp(other, job) != 0) {
+        if (ours != NULL && offset > ours->next_offset && strcmp(other, config->job_name) != 0) {
             *warning_out = mem_print(
                 "job '%s' is at offset %" PRId64 " of '%s'[%d], and this job only at %" PRId64
-                ". Before a new job's first start, give the connector the old job's "
-                "offsets, as in oncesink-jdbc(7)",
-                other, offset, ours->topic, (int)ours->partition, ours->next_offset);
+                ". %s",
+                other, offset, ours->topic, (int)ours->partition, ours->next_offset,
+                config->start_takeover ? "Before a new job's first start, give the connector the "
+                                         "old job's offsets, as in oncesink-jdbc(7)"
+                                       : "Both fill the same table from that topic");
         }
     }
     return true;

@@ -139,9 +139,9 @@ MUST_CHECK bool postgres_job_find_other(struct postgres *postgres, const struct 
                                         int64_t table, char **job_out, struct err *err);
 
 /* Finds another job that is beyond the offsets `next`, and that fills one of `tables` (as in struct
- * postgres_job) or has stored none. It skips what the role may not read. The caller frees the
- * warning; NULL = there is no such job. */
-MUST_CHECK bool postgres_job_find_ahead(struct postgres *postgres, const char *job,
+ * postgres_job). At a takeover, a job that has stored no tables counts, too. It skips what the role
+ * may not read. The caller frees the warning; NULL = there is no such job. */
+MUST_CHECK bool postgres_job_find_ahead(struct postgres *postgres, const struct config *config,
                                         const char *tables, const struct shared_offsets *next,
                                         char **warning_out, struct err *err);
 

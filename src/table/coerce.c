@@ -1,5 +1,6 @@
 #include "table/coerce.h"
 
+#include "base/log.h"
 #include "change/change.h"
 #include "formats/json_time.h"
 #include "formats/json_writer.h"
@@ -15,8 +16,9 @@
     "later batches and retries; else convert it in SQL"
 
 enum {
-    TIME_DIGITS_MAX = 15, /* of milliseconds: beyond the year 30000 */
-    LIST_DEPTH_MAX = 6,   /* PostgreSQL's arrays have no more dimensions */
+    TIME_DIGITS_MAX = 15,    /* of milliseconds: beyond the year 30000 */
+    FRACTION_DIGITS_MAX = 6, /* of a second, in PostgreSQL */
+    LIST_DEPTH_MAX = 6,      /* PostgreSQL's arrays have no more dimensions */
 };
 
 /* A value on its way to a column. */
@@ -171,6 +173,48 @@ static void warn_of_number(const struct coercion *coercion)
     }
 }
 
+/* PostgreSQL takes such a text without a word, and drops a part of it. */
+static bool column_cuts_time(const struct column *column, struct bytes text)
+{
+    const char *end = text.at + text.size;
+    const char *colon = memchr(text.at, ':', (size_t)text.size);
+    const int kept = column->size == COLUMN_NO_SIZE ? FRACTION_DIGITS_MAX : column->size;
+    const char *point;
+
+    if (colon == NULL || colon - text.at < 2) {
+        return false;
+    }
+    for (const char *at = colon - 2; column->kind == COLUMN_DATE && at < end; at++) {
+        if (*at >= '1' && *at <= '9') {
+            return true; /* not midnight in UTC */
+        }
+    }
+    if (column->kind == COLUMN_TIME &&
+        (memchr(text.at, '-', (size_t)(colon - text.at)) != NULL ||
+         (has_offset(text) && strstr(column->type, "with time zone") == NULL))) {
+        return true;
+    }
+    point = memchr(colon, '.', (size_t)(end - colon));
+    for (int i = 1; point != NULL && i < end - point && isdigit((unsigned char)point[i]); i++) {
+        if (i > kept && point[i] != '0') {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void warn_of_cut_time(const struct coercion *coercion, struct bytes text)
+{
+    struct column *column = coercion->column;
+
+    if (!was_warned(column->warned, WARN_OF_CUT) && column_cuts_time(column, text) &&
+        warn_once(&column->warned, WARN_OF_CUT)) {
+        log_warning("%s: the column %s, a %s, keeps only a part of %.*s. To keep such values "
+                    "whole, give it a wider type, or text",
+                    coercion->def->name, column->name, column->type, (int)text.size, text.at);
+    }
+}
+
 /* ---- bytes ---- */
 
 /* Decodes base64 only in its canonical form, so that no two texts become the same bytes. */
@@ -211,7 +255,13 @@ static struct bytes convert_one(const struct coercion *coercion, struct buffer *
         return without_zero_fraction(coercion->value);
     }
     if (kind == COLUMN_TIMESTAMP || kind == COLUMN_INSTANT) {
-        return convert_timestamp(coercion, room);
+        const struct bytes text = convert_timestamp(coercion, room);
+
+        warn_of_cut_time(coercion, text);
+        return text;
+    }
+    if (kind == COLUMN_DATE || kind == COLUMN_TIME) {
+        warn_of_cut_time(coercion, coercion->value);
     }
     if (kind == COLUMN_BYTES) {
         return convert_bytes(coercion->value, room);

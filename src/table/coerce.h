@@ -24,7 +24,7 @@ bool coerce_keeps(const struct column *column, struct bytes value);
 /* Returns `value`, or its converted form, which may be in `room`. A value that can't be converted
  * is returned unchanged, for PostgreSQL to accept or refuse. `is_text`: the value was a string,
  * even if it looks like a number. Warns once for each column where PostgreSQL may assume the wrong
- * unit or time zone. */
+ * unit or time zone, or drops a part of a time. */
 struct bytes coerce_value(const struct table_def *def, struct column *column, struct bytes value,
                           bool is_text, struct buffer *room);
 

@@ -67,6 +67,21 @@ static enum cell_fit appending_fill_cell(struct appending *appending, struct cel
     return appending->size > FIELDS_BYTES_MAX ? FIT_NONE : fit;
 }
 
+/* A query finds such a value, so there is no warning. But a reader can't tell what the field was:
+ * SQLite stores true as 1, and PostgreSQL has its own spelling for a type that JSON lacks. */
+static bool column_respells(const struct column *column, const struct dialect *dialect,
+                            const struct cell *cell, const struct field_type *type)
+{
+    if (dialect->is_ledger) {
+        return cell->kind == CELL_BOOLEAN && type == NULL;
+    }
+    if (!cell_has_value(cell) || (type != NULL && type->kind != FIELD_TEXT)) {
+        return false;
+    }
+    return column->is_list || column->kind == COLUMN_OTHER || column->kind > COLUMN_JSON ||
+           column_type_begins(column, "character(");
+}
+
 static bool appending_fill_field(struct appending *appending, struct cell *cell,
                                  struct column *column, struct field field)
 {
@@ -86,10 +101,9 @@ static bool appending_fill_field(struct appending *appending, struct cell *cell,
     } else if (fit != FIT_EXACT) {
         appending_need_raw(appending, column->name, "the column can't keep a value as it is",
                            &column->warned);
-    } else if (cell->kind == CELL_BOOLEAN && builder->def->dialect->is_ledger &&
-               field.type == NULL && !appending->may_exclude) {
-        /* A query finds it, so there is no warning. But a reader can't tell true from 1. */
-        appending_need_raw(appending, column->name, "SQLite has no booleans", NULL);
+    } else if (column_respells(column, builder->def->dialect, cell, field.type) &&
+               !appending->may_exclude) {
+        appending_need_raw(appending, column->name, "the column has another type", NULL);
     }
     if (fit == FIT_NONE) {
         cell->kind = column->is_required ? CELL_DEFAULT : CELL_NULL;

@@ -123,6 +123,14 @@ static bool find_beginnings(struct restarting *it, struct err *err)
     return true;
 }
 
+/* An input that the settings don't name now goes back to where the job began with it: if it is
+ * named again, its records are missing in the emptied tables, too. */
+static bool unnamed_input_moves(const struct survey *survey, const struct ledger_input *input)
+{
+    return survey_find(survey, SIDE_INPUTS, input->topic, input->partition) == NULL &&
+           input->first_offset < input->next_offset;
+}
+
 /* ---- telling ---- */
 
 static void tell_ledger(const struct restarting *it)
@@ -199,6 +207,28 @@ static void tell_inputs_and_tables(const struct restarting *it)
     }
 }
 
+static void tell_unnamed_inputs(struct survey *survey)
+{
+    bool has_one = false;
+
+    for (size_t i = 0; i < survey->inputs.count; i++) {
+        const struct ledger_input *input = &survey->inputs.items[i];
+
+        if (unnamed_input_moves(survey, input)) {
+            answer_add(&survey->answer,
+                       "%s[%d] isn't read now, but also goes from offset %" PRId64 " to %" PRId64,
+                       input->topic, (int)input->partition, input->next_offset,
+                       input->first_offset);
+            has_one = true;
+        }
+    }
+    if (has_one && survey->stages_batches) {
+        answer_add(&survey->answer,
+                   "If the job reads such a topic again, a table that isn't emptied gets its "
+                   "records a second time. Empty that table first.");
+    }
+}
+
 /* A lost ledger knew how many records the job had sent: the output topics have as many or more. */
 static bool count_outputs(struct survey *survey, int64_t *records_out, struct err *err)
 {
@@ -239,8 +269,6 @@ static bool tell_outputs(struct survey *survey, struct err *err)
 
 /* ---- doing it ---- */
 
-/* An input that the settings don't name now goes back to where the job began with it: if it is
- * named again, its records are missing in the tables, too. */
 static bool put_inputs(const struct survey *survey, struct err *err)
 {
     const struct survey_side *named = &survey->partitions[SIDE_INPUTS];
@@ -255,8 +283,7 @@ static bool put_inputs(const struct survey *survey, struct err *err)
     for (size_t i = 0; ok && i < survey->inputs.count; i++) {
         struct ledger_input input = survey->inputs.items[i];
 
-        if (survey_find(survey, SIDE_INPUTS, input.topic, input.partition) == NULL &&
-            input.first_offset < input.next_offset) {
+        if (unnamed_input_moves(survey, &input)) {
             input.next_offset = input.first_offset;
             input.leader_epoch = -1;
             ok = ledger_rewind(survey->ledger, &input, err) &&
@@ -345,6 +372,7 @@ static bool restart_job(struct survey *survey, struct err *err)
     if (ok) {
         tell_ledger(&it);
         tell_inputs_and_tables(&it);
+        tell_unnamed_inputs(survey);
         ok = tell_outputs(survey, err) && (it.is_lost || survey_tell_unsent(survey, 0, err)) &&
              (!survey->line.yes || begin_anew(&it, err));
     }

@@ -267,7 +267,24 @@ static const struct batch *database_batch_to_load(const struct database *databas
     return needs_all ? NULL : &job->active.plan;
 }
 
-/* A second try at a takeover, under a new name, may begin before the first one's offsets. */
+/* True: a table of output.table takes a record a second time as a new row. */
+static bool database_appends(struct database *database)
+{
+    const struct targets *targets = output_table_targets(database->job->pipeline->table);
+
+    for (size_t i = 0; targets != NULL && i < targets->count; i++) {
+        const struct table_def *def =
+            postgres_tables_peek(&database->tables, targets->items[i]->name);
+
+        def = targets->items[i]->def != NULL ? targets->items[i]->def : def;
+        if (def != NULL && (def->key_count == 0 || def->is_appended)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A second try under a new name, as at a takeover, may begin before the first one's offsets. */
 static bool database_warn_of_job_ahead(struct database *database, struct err *err)
 {
     const struct job *job = database->job;
@@ -276,7 +293,11 @@ static bool database_warn_of_job_ahead(struct database *database, struct err *er
     char *tables = NULL;
     bool ok;
 
-    if (database->has_seen_jobs || !second_writer_is_watched(job->runtime.config)) {
+    if (database->has_seen_jobs) {
+        return true;
+    }
+    if (!second_writer_is_watched(job->runtime.config) &&
+        (job->runtime.identity->settled > 0 || !database_appends(database))) {
         return true;
     }
     database_list_held(database, &next);
@@ -291,8 +312,8 @@ static bool database_warn_of_job_ahead(struct database *database, struct err *er
         shared_offsets_put(&next, &item);
     }
     ok = database_list_tables(database, &tables, err) &&
-         postgres_job_find_ahead(database->postgres, job->runtime.config->job_name, tables, &next,
-                                 &warning, err);
+         postgres_job_find_ahead(database->postgres, job->runtime.config, tables, &next, &warning,
+                                 err);
     if (warning != NULL) {
         log_warning("rows may be written twice: %s", warning);
     }

@@ -337,8 +337,7 @@ bool database_admin_find_ahead(struct database_admin *admin, const struct target
                    target->topics.items[i], target->def->id);
     }
     strbuf_add(&tables, "]");
-    ok = postgres_job_find_ahead(admin->postgres, admin->config->job_name, tables.at, next,
-                                 warning_out, err);
+    ok = postgres_job_find_ahead(admin->postgres, admin->config, tables.at, next, warning_out, err);
     buffer_deinit(&tables);
     return ok;
 }

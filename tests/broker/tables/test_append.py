@@ -240,6 +240,60 @@ def test_narrow_columns_lose_nothing(line):
     assert line.read_back() == [False] + [True] * len(misfits)
 
 
+@pytest.mark.parametrize("line", ["postgres"], indirect=True)
+def test_types_that_json_lacks_lose_nothing(line):
+    line.execute("CREATE TABLE t (a int, at timestamptz, u uuid, l numeric(3,1)[], c char(3), m money)")
+    fields = [b'"at":"now"', b'"at":1798119900123', b'"u":"%s"' % (b"A" * 32), b'"l":[1.25]', b'"c":"a"', b'"m":1.234']
+    line.send(*((None, b"{%s}" % field) for field in [b'"a":1,"at":null', *fields]))
+    line.run("--append")
+    assert line.read_back() == [False] + [True] * len(fields)
+
+
+@pytest.mark.parametrize("line", ["postgres"], indirect=True)
+def test_a_column_that_keeps_a_part_of_a_time_is_named(line):
+    columns = {     # the type, a value that it keeps, and one that it doesn't
+        "a": ("date", "2026-01-01T00:00:00.000Z", "2026-01-01T20:00:00Z"),
+        "b": ("timestamp(0)", "2026-12-31T23:59:59.000", "2026-12-31T23:59:59.7"),
+        "c": ("timestamptz", "2026-01-01T10:00:00.123456000+02:00", "2026-01-01T10:00:00.1234567Z"),
+        "d": ("timestamptz(1)", 1798119900100, 1798119900120),
+        "e": ("time", "10:00:00.5", "10:00:00+02"),
+        "f": ("timetz", "10:00:00-02", "2026-01-01 10:00:00-02"),
+        "g": ("date[]", ["2026-01-01"], ["2026-01-01 00:30"])}
+    line.execute(f"CREATE TABLE t ({', '.join(f'{name} {column[0]}' for name, column in columns.items())})")
+    for value, named in (1, []), (2, list(columns)):
+        line.send(*[(None, json.dumps({name: column[value] for name, column in columns.items()}).encode())] * 2)
+        assert re.findall(r"the column (\w), a .*, keeps only a part of", line.run()) == named
+
+
+@pytest.mark.parametrize("line", ["postgres"], indirect=True)
+@pytest.mark.parametrize("rules, warns", [("--append", True), ("-Xoutput.table.key=none", True), ("-Xoutput.table.key=key", False)])
+def test_a_second_job_is_warned_if_it_doubles_the_rows(line, rules, warns):
+    line.send((b'{"id":1}', b'{"id":1}'))
+    assert "written twice" not in line.run(rules)
+    line.flags.append(f"-Xjob.name={line.name}-again")
+    assert (f"rows may be written twice: job '{line.name}' is at offset 1" in line.run(rules)) == warns
+    line.flags[-1] += "-elsewhere"
+    line.flags[line.flags.index("--table") + 1] = "u"
+    assert "written twice" not in line.run(rules)
+
+
+@pytest.mark.parametrize("line", ["sqlite"], indirect=True)
+def test_a_restart_names_a_topic_that_is_no_longer_read(line, topics):
+    line.send((None, b'{"a":1}'))
+    line.run("--append")
+    assert "isn't read now" not in line.call("oncesink-recover", "restart-from-beginning", "--append")
+    topics("create_topics", topics={f"{line.name}-new": {"partitions": 1}})
+    line.flags[line.flags.index("-t") + 1] += "-new"
+    said = line.call("oncesink-recover", "restart-from-beginning", "--append")
+    assert f"{line.name}[0] isn't read now, but also goes from offset 1 to 0" in said and "a second time" in said
+
+
+@pytest.mark.parametrize("line", ["sqlite"], indirect=True)
+@pytest.mark.parametrize("year, warns", [(2020, False), (2262, True)])
+def test_a_start_in_the_future_is_warned_of(line, year, warns):
+    assert ("input.start is in the future" in line.run(f"-Xinput.start={year}-01-01T00:00:00Z")) == warns
+
+
 @pytest.mark.parametrize("line", ["sqlite"], indirect=True)
 def test_without_append_one_string_leaves_numbers_numbers(line):
     line.send((None, b'{"ms":"-"}'), (None, b'{"ms":9}'))
