@@ -412,6 +412,7 @@ static bool partition_add_detach(const struct partitions *all, const struct part
     while (part->parent->table != NULL && partition_is_outside(all, IN_SOURCE, part->parent) &&
            part->parent->table->relations[IN_SOURCE].id != 0) {
         part = part->parent;
+        assert(part->parent != NULL);
     }
     if (is_due) {
         strbuf_add(sql, "ALTER TABLE %s DETACH PARTITION %s; ", part->parent->sql_name,
