@@ -42,6 +42,7 @@ COMPARE_WAIT_S = 2
 REPAIR_WAIT_S = 5 * SLOWNESS    # too short only if Debezium sends nothing at all for so long
 AIM_S_MAX = 280     # of a busy machine; Database.run allows 300
 AIM_EACH = 4
+AIM_TRIES = 20      # on a busy machine, the transaction ends before the signal comes
 EXTRA_KILLS_MAX = 10
 
 # The event of an update has a placeholder for `body`. It stops the job if repair has deleted the row too soon.
@@ -233,11 +234,16 @@ class Watch:
         self.process.kill()
         self.process.wait()
 
-    def kill(self, copy):
+    def kill(self, copy, tries):
         """And starts it again. Returns whether it had written rows, and not committed them."""
         assert self.process.poll() is None, f"repair has ended by itself:\n{self.log()[-4000:]}"
-        self.process.send_signal(signal.SIGSTOP)
-        was_repairing = copy.rows(f"SELECT {IS_REPAIRING}") == [(True,)]
+        for left in reversed(range(tries)):
+            self.process.send_signal(signal.SIGSTOP)
+            was_repairing = copy.rows(f"SELECT {IS_REPAIRING}") == [(True,)]
+            if was_repairing or not left:
+                break
+            self.process.send_signal(signal.SIGCONT)
+            time.sleep(0.01)
         self.close()
         self.start()
         return was_repairing
@@ -254,7 +260,7 @@ def kill_both(scene, watch, migrations, aimed):
         scene.copy.run(AWAIT_REPAIRING)
     else:
         time.sleep(scene.draw.uniform(0, REPAIR_WAIT_S))
-    return watch.kill(scene.copy)
+    return watch.kill(scene.copy, AIM_TRIES if aimed else 1)
 
 
 @pytest.mark.parametrize("members", [1, 3] if FULL else [1])

@@ -120,8 +120,10 @@ def test_stops_at_random_moments_plan_nothing_after_the_signal(new_job, mode):
     count = STOPS * 40 * BATCH
     job.feed(count, style="plain", size=10)
     drawn = random.Random(5)
-    for _ in range(STOPS):
+    for number in range(STOPS):
         job.service.start()
+        if number % 2:      # on a busy machine, the others come before the first batch
+            job.service.await_log(r"batch \d+ settled", 120 * SLOWNESS)
         time.sleep(drawn.uniform(0, 0.4))
         job.service.signal(drawn.choice([signal.SIGTERM, signal.SIGINT]))
         assert_settled(job, wall_ms())
