@@ -242,6 +242,7 @@ static bool mysql_client_fetch(struct mysql_client *client, const char *sql, siz
     bool fits = true;
     int code;
 
+    assert(connection != NULL);
     buffer_reset(&client->values);
     buffer_reset(&client->ends);
     client->row_count = 0;
