@@ -110,9 +110,9 @@ def play(new_copy_job, database, request):
     return run
 
 
-def again(columns, value, row, warning):
+def again(columns, value, row, *warnings):
     """A scene with one record that comes in both batches."""
-    return Scene(columns, [(None, value)], [row, row], later=[(None, value)], warnings=(warning,))
+    return Scene(columns, [(None, value)], [row, row], later=[(None, value)], warnings=warnings)
 
 
 KEYS = {
@@ -171,7 +171,8 @@ TYPES = {
     "interval_fields": Scene("id int PRIMARY KEY, days interval day, laps interval minute to second[]",
                              [("1", {"days": "3", "laps": ["01:30"]})], [(1, "3 days", ["00:01:30"])]),
     "cut_day": again("day date", typed(day=({"type": "int64", "name": "io.debezium.time.Timestamp"}, 1500)),
-                     ("1970-01-01",), 'ALTER TABLE s.cut_day ALTER "day" TYPE timestamp without time zone'),
+                     ("1970-01-01",), 'ALTER TABLE s.cut_day ALTER "day" TYPE timestamp without time zone',
+                     "keeps only a part of 1970-01-01T00:00:01.500"),
     "cut_real": again("x real", typed(x=({"type": "double"}, 0.5)), (0.5,), "TYPE double precision"),
     "cut_scale": again("price numeric(5, 1)", typed(price=(CENTS, "B88=")), (20.0,), "rounded or truncated"),
     "hex": again("raw bytea", event({"raw": "deadbeef"}), ("\\x75e69d6de79f",), "binary.handling.mode"),
