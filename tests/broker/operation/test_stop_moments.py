@@ -117,10 +117,10 @@ def test_a_stop_at_any_step_of_a_recovery_finishes_the_batch_in_doubt(new_job, m
 @pytest.mark.parametrize("mode", BOTH)
 def test_stops_at_random_moments_plan_nothing_after_the_signal(new_job, mode):
     job = busy(new_job, mode)
-    count = STOPS * 40 * BATCH
-    job.feed(count, style="plain", size=10)
+    each = 40 * BATCH
     drawn = random.Random(5)
     for number in range(STOPS):
+        job.feed(each, first=number * each, style="plain", size=10)
         job.service.start()
         if number % 2:      # on a busy machine, the others come before the first batch
             job.service.await_log(r"batch \d+ settled", 120 * SLOWNESS)
@@ -128,7 +128,7 @@ def test_stops_at_random_moments_plan_nothing_after_the_signal(new_job, mode):
         job.service.signal(drawn.choice([signal.SIGTERM, signal.SIGINT]))
         assert_settled(job, wall_ms())
     assert job.service.one("SELECT count(*) FROM batches")[0] >= STOPS // 2
-    relay_the_rest(job, count)
+    relay_the_rest(job, STOPS * each)
 
 
 @pytest.mark.parametrize("mode", BOTH)
