@@ -15,7 +15,6 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/strbuf.h"
 #include "core/delivery_producer.h"
 #include "core/keeper.h"
 #include "ledger/ledger_database.h"
@@ -267,90 +266,6 @@ static const struct batch *database_batch_to_load(const struct database *databas
     return needs_all ? NULL : &job->active.plan;
 }
 
-/* True: a table of output.table takes a record a second time as a new row. */
-static bool database_appends(struct database *database)
-{
-    const struct targets *targets = output_table_targets(database->job->pipeline->table);
-
-    for (size_t i = 0; targets != NULL && i < targets->count; i++) {
-        const struct table_def *def =
-            postgres_tables_peek(&database->tables, targets->items[i]->name);
-
-        def = targets->items[i]->def != NULL ? targets->items[i]->def : def;
-        if (def != NULL && (def->key_count == 0 || def->is_appended)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* A second try under a new name, as at a takeover, may begin before the first one's offsets. */
-static bool database_warn_of_job_ahead(struct database *database, struct err *err)
-{
-    const struct job *job = database->job;
-    struct shared_offsets next = {0};
-    char *warning = NULL;
-    char *tables = NULL;
-    bool ok;
-
-    if (database->has_seen_jobs) {
-        return true;
-    }
-    if (!second_writer_is_watched(job->runtime.config) &&
-        (job->runtime.identity->settled > 0 || !database_appends(database))) {
-        return true;
-    }
-    database_list_held(database, &next);
-    for (size_t i = 0; !database->is_shared && i < job->topics.inputs.count; i++) {
-        const struct ledger_input *input = &job->topics.inputs.items[i];
-        const int64_t range = batch_find_range(&job->active.plan, input->topic, input->partition);
-        const struct shared_offset item = {
-            .topic = input->topic,
-            .partition = input->partition,
-            .next_offset = range < 0 ? input->next_offset : job->active.plan.ranges[range].from};
-
-        shared_offsets_put(&next, &item);
-    }
-    ok = database_list_tables(database, &tables, err) &&
-         postgres_job_find_ahead(database->postgres, job->runtime.config, tables, &next, &warning,
-                                 err);
-    if (warning != NULL) {
-        log_warning("rows may be written twice: %s", warning);
-    }
-    database->has_seen_jobs = ok && next.count > 0; /* a member begins without partitions */
-    free(warning);
-    free(tables);
-    shared_offsets_deinit(&next);
-    return ok;
-}
-
-/* Once, at the start. The job's row names the tables of quiet topics, too, so that another job's
- * truncate is refused. Releases before 0.6 have named none. */
-static bool database_note_tables(struct database *database, struct err *err)
-{
-    const struct job *job = database->job;
-    const struct definition *definition = &job->topics.definition;
-    struct targets *targets = output_table_targets(job->pipeline->table);
-    size_t count = targets != NULL ? definition->input_count : 0;
-    const char **names = mem_array(count, sizeof(*names));
-    char *tables = NULL;
-    bool ok;
-
-    for (size_t i = 0; i < count; i++) {
-        names[i] = targets_find(targets, definition->inputs[i].topic)->name;
-    }
-    /* A schema that the role may not use stops the job only when its topic has a record. */
-    ok = postgres_tables_read(&database->tables, database->postgres, names, count, err) ||
-         err->kind == ERR_DECISION;
-    database->has_noted_tables =
-        ok && database_list_tables(database, &tables, err) &&
-        postgres_job_add_tables(database->postgres, job->runtime.config->job_name, tables, true,
-                                err);
-    free((void *)names);
-    free(tables);
-    return database->has_noted_tables;
-}
-
 static bool database_load_columns(struct database *database, void *arg, struct err *err)
 {
     const struct database_columns columns = database_columns(database);
@@ -367,8 +282,7 @@ static bool database_load_columns(struct database *database, void *arg, struct e
         }
         database->has_warned = true;
     }
-    if ((!database->has_noted_tables && !database_note_tables(database, err)) ||
-        !database_warn_of_job_ahead(database, err)) {
+    if (!database_meet_other_jobs(database, err)) {
         return false;
     }
     /* Only when staging takes a moment: an open transaction holds back PostgreSQL's vacuum. */
@@ -472,47 +386,6 @@ const struct retry_source *database_retry_source(const struct database *database
 }
 
 /* ---- a batch ---- */
-
-static void table_list_add(struct buffer *list, const char *topic, const struct table_def *def)
-{
-    if (def != NULL) {
-        strbuf_list(list, ",", "{\"topic\":\"%s\",\"oid\":%" PRId64 "}", topic, def->id);
-    }
-}
-
-bool database_list_tables(struct database *database, char **json_out, struct err *err)
-{
-    const struct job *job = database->job;
-    const struct targets *targets = output_table_targets(job->pipeline->table);
-    const struct rows *shape = pipeline_shape(job->pipeline);
-    const struct definition *definition = &job->topics.definition;
-    struct buffer list = {0};
-    bool ok = true;
-
-    for (size_t i = 0; targets != NULL && i < targets->topic_count; i++) {
-        const struct target *target = targets->topics[i]->target;
-
-        table_list_add(&list, targets->topics[i]->topic,
-                       target->def != NULL ? target->def
-                                           : postgres_tables_peek(&database->tables, target->name));
-    }
-    /* The user's SQL may fill each of its tables from each input. */
-    for (size_t i = 0; ok && i < shape->table_count; i++) {
-        const char *name = shape->tables[i].name;
-        struct table_def *def = postgres_tables_peek(&database->tables, name);
-
-        ok = def != NULL ||
-             postgres_tables_find(&database->tables, database->postgres, name, &def, err);
-        for (size_t input = 0; ok && input < definition->input_count; input++) {
-            table_list_add(&list, definition->inputs[input].topic, def);
-        }
-    }
-    if (ok) {
-        *json_out = mem_print("[%s]", strbuf_text(&list));
-    }
-    buffer_deinit(&list);
-    return ok;
-}
 
 static bool database_commit(struct database *database, struct err *err)
 {

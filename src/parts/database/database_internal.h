@@ -1,6 +1,7 @@
 /* What the files behind database.h share:
  *
  *     database.c           the connection, and a batch of a job that runs alone
+ *     database_jobs.c      other jobs that fill the same database
  *     database_rows.c      a batch's rows, table by table
  *     database_limit.c     smaller queries, when a batch is too large
  *     database_shared.c    a member's partitions, and its batch
@@ -93,9 +94,6 @@ typedef bool database_attempt(struct database *database, void *arg, struct err *
  * (table/compat.h). The job's row has it, too, so it survives the loss of either. */
 MUST_CHECK bool database_agree_on_key(struct database *database, struct err *err);
 
-/* For postgres_job.tables. The caller frees the text. */
-MUST_CHECK bool database_list_tables(struct database *database, char **json_out, struct err *err);
-
 /* As database_watch_group, in the transaction of a batch that has waited far beyond the time for a
  * look. A quick batch is finished first: a stop with a batch in doubt leaves fewer ways on. */
 MUST_CHECK bool database_watch_before_commit(struct database *database, struct err *err);
@@ -112,6 +110,15 @@ MUST_CHECK bool database_keep_trying(struct database *database, database_attempt
  * (M6, reacquire). */
 MUST_CHECK bool database_try(struct database *database, database_attempt *attempt, void *arg,
                              struct err *err);
+
+/* ---- database_jobs.c ---- */
+
+/* For postgres_job.tables. The caller frees the text. */
+MUST_CHECK bool database_list_tables(struct database *database, char **json_out, struct err *err);
+
+/* Before a batch, once the columns are loaded. Names the job's tables in its row, and warns if
+ * another job has already filled one with the records that come next. Does each only once. */
+MUST_CHECK bool database_meet_other_jobs(struct database *database, struct err *err);
 
 /* ---- database_rows.c ---- */
 

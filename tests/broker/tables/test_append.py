@@ -1,23 +1,18 @@
 """--append makes one row of each record. The reader here knows only the manual's rule, in
 oncesink-tables(7), "Reading a record back". ONCESINK_SEED=N repeats a random run."""
 
-import base64
-import contextlib
 import json
 import os
 import random
 import re
 import signal
-import sqlite3
-import subprocess
 from decimal import Decimal
 
 import pytest
 
 from full import FULL
-from kafka import die_with_parent
 from registry import Registry
-from service import EXIT_S_MAX, REPORTS, program
+from table_line import Line
 
 PARTS = ("kafka_topic", "kafka_partition", "kafka_offset", "kafka_timestamp", "kafka_key", "kafka_raw")
 
@@ -30,40 +25,7 @@ def parse(text):
                       object_pairs_hook=lambda pairs: ("object", sorted(pairs, key=lambda pair: pair[0])))
 
 
-class Line:
-    def __init__(self, kafka, topics, name, folder, database):
-        self.topics, self.name, self.folder, self.database = topics, name, folder, database
-        self.sent: list[list] = [[], []]
-        self.flags = ["-b", kafka.bootstrap, "-t", name, "--table", "t", f"-Xjob.name={name}", "-Xbatch.interval.ms=10"]
-        self.flags += [f"-Xoutput.database={database.address}"] if database else []
-        topics("create_topics", topics={name: {"partitions": 2}})
-
-    def send(self, *records, partition=0):
-        self.sent[partition] += records
-        self.topics("produce", records=[
-            {"topic": self.name, "partition": partition,
-             **{part: None if data is None else base64.b64encode(data).decode() for part, data in zip(("key", "value"), record)}}
-            for record in records])
-
-    def call(self, name, *words, code=0, text="", **env):
-        done = subprocess.run([program(name), *words, *self.flags], cwd=self.folder, env={**os.environ, **env}, input=text,
-                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT, errors="replace", timeout=EXIT_S_MAX,
-                              preexec_fn=die_with_parent)
-        print(done.stdout)
-        assert done.returncode == code and not REPORTS.search(done.stdout)
-        return done.stdout
-
-    def run(self, *words, **how):
-        return self.call("oncesinkd", "--until-end", *words, **how)
-
-    def ledger(self, sql):
-        with contextlib.closing(sqlite3.connect(self.folder / f"{self.name}.db", isolation_level=None)) as db:
-            db.row_factory = sqlite3.Row
-            return [dict(row) for row in db.execute(sql)]
-
-    def execute(self, sql):
-        (self.database.run if self.database else self.ledger)(sql)
-
+class AppendedLine(Line):
     def rows(self):
         order = "ORDER BY kafka_partition, kafka_offset"
         if self.database:
@@ -90,7 +52,8 @@ class Line:
             if row["kafka_raw"] is not None:
                 assert self.bytes_of(row["kafka_raw"]) == value
             elif fields := sorted((name, self.field_of(cell)) for name, cell in row.items() if name not in PARTS and cell is not None):
-                assert fields == [(name, field) for name, field in parse(value.decode())[1] if field is not None]
+                text = value.decode(errors="surrogateescape")       # a null field may have any name
+                assert fields == [(name, field) for name, field in parse(text)[1] if field is not None]
             else:
                 assert value is None
         return [row["kafka_raw"] is not None for row in rows]
@@ -98,7 +61,7 @@ class Line:
 
 @pytest.fixture(params=["sqlite", "postgres"])
 def line(request, kafka, topics, name, tmp_path):
-    return Line(kafka, topics, name, tmp_path, None if request.param == "sqlite" else request.getfixturevalue("database"))
+    return AppendedLine(kafka, topics, name, tmp_path, None if request.param == "sqlite" else request.getfixturevalue("database"))
 
 
 ODD_NAMES = [b"", b" ", b"N0", b"a.b", b'q\\"\'', b"b\\\\s", b"%s", b"$1", b"?", b"line\\n", "größe".encode(), b"n0\\u0000", b"\xff",
@@ -162,6 +125,12 @@ def test_usual_records_need_only_their_columns(line):
     line.send((None, b'{"price":1e999999}'))
     assert "price: the column can't keep a value as it is" in line.run("--append")
     assert line.read_back() == [False, False, not line.database, True]
+
+
+def test_a_null_field_needs_no_valid_name(line):
+    line.send((None, b'{"\\ud800":null,"a":1}'), (None, b'{"\xff":null,"a":1}'), (None, b'{"\xff":2,"a":1}'))
+    line.run("--append")
+    assert line.read_back()[1:] == [False, True]
 
 
 def test_a_record_may_be_wider_than_a_row(line):
@@ -247,51 +216,6 @@ def test_types_that_json_lacks_lose_nothing(line):
     line.send(*((None, b"{%s}" % field) for field in [b'"a":1,"at":null', *fields]))
     line.run("--append")
     assert line.read_back() == [False] + [True] * len(fields)
-
-
-@pytest.mark.parametrize("line", ["postgres"], indirect=True)
-def test_a_column_that_keeps_a_part_of_a_time_is_named(line):
-    columns = {     # the type, a value that it keeps, and one that it doesn't
-        "a": ("date", "2026-01-01T00:00:00.000Z", "2026-01-01T20:00:00Z"),
-        "b": ("timestamp(0)", "2026-12-31T23:59:59.000", "2026-12-31T23:59:59.7"),
-        "c": ("timestamptz", "2026-01-01T10:00:00.123456000+02:00", "2026-01-01T10:00:00.1234567Z"),
-        "d": ("timestamptz(1)", 1798119900100, 1798119900120),
-        "e": ("time", "10:00:00.5", "10:00:00+02"),
-        "f": ("timetz", "10:00:00-02", "2026-01-01 10:00:00-02"),
-        "g": ("date[]", ["2026-01-01"], ["2026-01-01 00:30"])}
-    line.execute(f"CREATE TABLE t ({', '.join(f'{name} {column[0]}' for name, column in columns.items())})")
-    for value, named in (1, []), (2, list(columns)):
-        line.send(*[(None, json.dumps({name: column[value] for name, column in columns.items()}).encode())] * 2)
-        assert re.findall(r"the column (\w), a .*, keeps only a part of", line.run()) == named
-
-
-@pytest.mark.parametrize("line", ["postgres"], indirect=True)
-@pytest.mark.parametrize("rules, warns", [("--append", True), ("-Xoutput.table.key=none", True), ("-Xoutput.table.key=key", False)])
-def test_a_second_job_is_warned_if_it_doubles_the_rows(line, rules, warns):
-    line.send((b'{"id":1}', b'{"id":1}'))
-    assert "written twice" not in line.run(rules)
-    line.flags.append(f"-Xjob.name={line.name}-again")
-    assert (f"rows may be written twice: job '{line.name}' is at offset 1" in line.run(rules)) == warns
-    line.flags[-1] += "-elsewhere"
-    line.flags[line.flags.index("--table") + 1] = "u"
-    assert "written twice" not in line.run(rules)
-
-
-@pytest.mark.parametrize("line", ["sqlite"], indirect=True)
-def test_a_restart_names_a_topic_that_is_no_longer_read(line, topics):
-    line.send((None, b'{"a":1}'))
-    line.run("--append")
-    assert "isn't read now" not in line.call("oncesink-recover", "restart-from-beginning", "--append")
-    topics("create_topics", topics={f"{line.name}-new": {"partitions": 1}})
-    line.flags[line.flags.index("-t") + 1] += "-new"
-    said = line.call("oncesink-recover", "restart-from-beginning", "--append")
-    assert f"{line.name}[0] isn't read now, but also goes from offset 1 to 0" in said and "a second time" in said
-
-
-@pytest.mark.parametrize("line", ["sqlite"], indirect=True)
-@pytest.mark.parametrize("year, warns", [(2020, False), (2262, True)])
-def test_a_start_in_the_future_is_warned_of(line, year, warns):
-    assert ("input.start is in the future" in line.run(f"-Xinput.start={year}-01-01T00:00:00Z")) == warns
 
 
 @pytest.mark.parametrize("line", ["sqlite"], indirect=True)
