@@ -29,7 +29,8 @@ static void check_json(const struct avro *avro, const char *text, size_t size,
 
     if (avro_encode_bare(avro, text, size, choices, &datum, &err) &&
         datum.size <= CHECKED_BYTES_MAX) {
-        bool ok = avro_decode(avro, datum.at, datum.size, NULL, &json, &err);
+        /* A record without fields has no bytes, and leaves the buffer NULL. */
+        bool ok = avro_decode(avro, datum.size > 0 ? datum.at : "", datum.size, NULL, &json, &err);
 
         assert(ok || is_past_limit(&err));
     }
