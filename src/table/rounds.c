@@ -10,9 +10,10 @@ struct planning {
     size_t room;
     const struct round_row *source_first; /* the rows from this one on have the same source */
     const struct round_row *plain_first; /* the rows from this one on change only their key's row */
-    uint32_t floor;                      /* no later row gets a lower round */
-    uint32_t top;                        /* the highest round so far, */
-    uint8_t top_statement;               /* … and the statement of its last row */
+    const struct round_row *last_needing; /* the last row with may_need_row; NULL = none */
+    uint32_t floor;                       /* no later row gets a lower round */
+    uint32_t top;                         /* the highest round so far, */
+    uint8_t top_statement;                /* … and the statement of its last row */
 };
 
 /* The hash table's slot for that key: it has the key's latest row, or is empty. */
@@ -81,12 +82,17 @@ static bool planning_may_leave_out(const struct planning *planning, const struct
     if (earlier->may_need_row && (!later->writes || later->kept != earlier->kept)) {
         return false;
     }
-    if (planning->may_reorder || later->erases) {
+    if (planning->may_reorder) {
         return round_row_overwrites(later, earlier);
     }
-    /* Keys aren't exact here: a row in between may have this key in another spelling. So leave
-     * `earlier` out only if all rows since are in its round and from its source. Otherwise the
-     * table would keep that spelling, or the version guard would never compare with `earlier`. */
+    /* Keys aren't exact here: a row in between may have this key in another spelling. A delete
+     * undoes that row too, but `earlier` may decide whether it is refused. */
+    if (later->erases) {
+        return planning->last_needing == NULL || planning->last_needing < earlier;
+    }
+    /* A write replaces `earlier` only if all rows since are in its round and from its source.
+     * Otherwise the table would keep that spelling, or the version guard would never compare with
+     * `earlier`. */
     if (earlier->round != planning->top || earlier < planning->source_first) {
         return false;
     }
@@ -177,6 +183,9 @@ struct round_row **rounds_plan(struct round_row *rows, size_t count, enum table_
             planning_set_apart(&planning, row, earlier);
         } else {
             row->round = planning_round(&planning, row, earlier);
+        }
+        if (row->may_need_row) {
+            planning.last_needing = row;
         }
         if (row->round >= planning.top) {
             planning.top = row->round;

@@ -27,8 +27,8 @@ static struct round_row round_row_of(size_t row, const char *key, uint8_t statem
                               .has_rank = true};
 }
 
-/* Rows and rounds as rounds.h draws them. Behind a row, ! is `has_own_round`, ? `is_needed` and
- * ^ `is_guarded`. The letter behind = is its `unique`. */
+/* Rows and rounds as rounds.h draws them. Behind a row, ! is `has_own_round`, ? `is_needed`,
+ * ~ `may_need_row` and ^ `is_guarded`. The letter behind = is its `unique`. */
 static void assert_plan(const char *rows, enum table_order order, const char *expected)
 {
     struct round_row items[ROWS_MAX];
@@ -44,6 +44,7 @@ static void assert_plan(const char *rows, enum table_order order, const char *ex
                                       : round_row_of(count, word, WRITE);
         items[count].has_own_round = strchr(word, '!') != NULL;
         items[count].is_needed = strchr(word, '?') != NULL;
+        items[count].may_need_row = strchr(word, '~') != NULL;
         items[count].is_guarded = strchr(word, '^') != NULL;
         items[count].unique = strchr(word, '=') != NULL ? (uint8_t)strchr(word, '=')[1] : 0;
     }
@@ -82,6 +83,8 @@ static void keys_with_several_texts_stay_in_order(void **state)
     (void)state;
     assert_plan("A1 B1 A2", ORDER_FREE, "B1 A2");
     assert_plan("A1 -b a2 -c A3", ORDER_FREE, "A1 | -b | a2 | -c | A3");
+    assert_plan("-A a1 -A", ORDER_FREE, "a1 | -A");
+    assert_plan("-A a1~ -A", ORDER_FREE, "-A | a1~ | -A");
 }
 
 static void in_a_kept_order_only_a_row_that_no_other_can_notice_is_left_out(void **state)
@@ -109,10 +112,20 @@ struct stored {
     int64_t was_deleted; /* as a cascade would show */
 };
 
+static struct stored *table_row(struct stored *table, const struct round_row *item)
+{
+    return &table[(item->key.at[0] | ' ') - 'a'];
+}
+
+static bool table_refuses(struct stored *table, const struct round_row *item)
+{
+    return item->may_need_row && !table_row(table, item)->is_there;
+}
+
 /* `kept` has a bit for each column. A version always decides, a timestamp only between sources. */
 static void table_apply(struct stored *table, const struct round_row *item, bool is_version)
 {
-    struct stored *row = &table[(item->key.at[0] | ' ') - 'a'];
+    struct stored *row = table_row(table, item);
 
     if (item->erases) {
         *row = (struct stored){.was_deleted = true};
@@ -140,7 +153,7 @@ static struct round_row round_row_draw(uint64_t *random, size_t row, bool has_ca
     item.rank = draw_below(random, 3);
     item.source = is_version ? 0 : draw_below(random, 2);
     item.has_own_round = draw_below(random, 20) == 0 || (item.kept != 0 && !item.key_is_exact);
-    item.may_need_row = item.statement == MERGE && draw_below(random, 2) == 0;
+    item.may_need_row = item.kept == 1;
     item.is_needed = draw_below(random, 10) == 0;
     return item;
 }
@@ -184,22 +197,28 @@ static void a_plan_leaves_the_table_that_its_rows_leave_one_by_one(void **state)
         struct stored expected[KEYS] = {0}, found[KEYS] = {0};
         struct round_row items[ROWS_MAX];
         struct round_row **plan;
+        bool should_refuse = false, has_refused = false;
 
+        for (size_t i = 0; i < KEYS; i++) {
+            expected[i].is_there = found[i].is_there = draw_below(&random, 2);
+        }
         for (size_t i = 0; i < count; i++) {
             items[i] = round_row_draw(&random, i, has_capitals, is_version);
+            should_refuse |= table_refuses(expected, &items[i]);
             table_apply(expected, &items[i], is_version);
         }
         plan = rounds_plan(items, count, order);
         assert_rounds(plan, count, order);
         for (size_t i = 0; i < count; i++) {
             if (plan[i]->round != ROUND_LEFT_OUT) {
+                has_refused |= table_refuses(found, plan[i]);
                 table_apply(found, plan[i], is_version);
             }
         }
         free(plan);
-        if (memcmp(found, expected, sizeof(found)) != 0) {
+        if (memcmp(found, expected, sizeof(found)) != 0 || has_refused != should_refuse) {
             rounds_print(items, count);
-            fail_msg("the seed %d gives another table", (int)seed);
+            fail_msg("the seed %d gives another table or refusal", (int)seed);
         }
     }
 }
