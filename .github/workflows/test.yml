@@ -1,4 +1,4 @@
-# tools/test for each change, and tools/test --more each night.
+# tools/test for each change, and tools/test --more each night, with a new seed.
 # No forge has run this file yet. `tools/test workflow` checks it with actionlint.
 name: test
 
@@ -35,6 +35,8 @@ jobs:
       - run: tools/test
       - if: ${{ github.event_name == 'schedule' && !cancelled() }}
         run: tools/test --more
+        env:
+          ONCESINK_SEED: ${{ github.run_number }}
       - if: failure()
         uses: actions/upload-artifact@v6
         with:

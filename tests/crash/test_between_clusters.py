@@ -8,7 +8,6 @@ CI: 3 kills of each class (nothing, a part or all of a batch was delivered). ONC
 import collections
 import concurrent.futures
 import itertools
-import os
 import random
 import time
 
@@ -18,6 +17,7 @@ from job import Job
 from kafka import Kafka
 from kills import Campaign, assert_counts_agree
 from proxy import Proxy
+from seed import new_seed
 from slow import slow_broker
 
 KILLS, TURNS_FULL = 3, 10       # of each class in a turn, which ends with a look at the outputs
@@ -116,7 +116,7 @@ def judge(job):
 
 
 def test_kills_between_two_clusters(clusters, peer, tmp_path, full):
-    seed = int(os.environ.get("ONCESINK_SEED") or time.time_ns() // 1000 % 10**9)
+    seed = new_seed()
     print(f"\nONCESINK_SEED={seed}", flush=True)
     paris, berlin, _ = clusters
     topics = peer.at(paris.bootstrap)

@@ -10,7 +10,6 @@ ONCESINK_FULL=1: 300.
 """
 
 import collections
-import os
 import random
 import signal
 import time
@@ -22,6 +21,7 @@ from cluster import Cluster
 from cluster_job import SETTLE_MS, Life
 from full import FULL, in_full_size
 from job import MODES, Job
+from seed import new_seed
 from trouble import MOMENTS, Trouble, await_true, make_internal_topics
 
 KILLS, KILLS_FULL = 8, 300     # in each mode
@@ -215,7 +215,7 @@ def topics(cluster, peer):
 
 
 def test_a_cluster_in_trouble_loses_and_doubles_nothing(cluster, topics, tmp_path, full):
-    seed = int(os.environ.get("ONCESINK_SEED") or time.time_ns() // 1000 % 10**9)
+    seed = new_seed()
     print(f"\nONCESINK_SEED={seed}", flush=True)
     storm = Storm(cluster, topics, tmp_path, seed)
     try:

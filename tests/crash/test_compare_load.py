@@ -11,7 +11,6 @@ import collections
 import contextlib
 import itertools
 import json
-import os
 import random
 import re
 import signal
@@ -20,7 +19,7 @@ import time
 
 import pytest
 
-from campaign import MINUTES, new_seed
+from campaign import MINUTES
 from copies import EQUAL_S_MAX, await_equal, guide_connector, guide_reader, whole_database
 from debezium import Capture, Connect
 from drifting import CHANGES, DELETES, KEYS, ROOTS, Tables
@@ -30,6 +29,7 @@ from manual import blocks
 from pgbench import initialize, load
 from postgres_tables import LONG
 from recover import recover
+from seed import new_seed
 from service import REPORTS, SLOWNESS, Service, program
 from shared_sql import Crew, holders
 from sql_case import decoded
@@ -156,7 +156,7 @@ def connect(topics):
 
 @pytest.fixture
 def scene(source, new_capture, database, whole_database_job, topics, tmp_path, members):
-    seed = int(os.environ.get("ONCESINK_SEED", random.randrange(1_000_000)))
+    seed = new_seed()
     print(f"\nONCESINK_SEED={seed}")
     initialize(source, "tGpf")
     source.run(f"DELETE FROM pgbench_accounts WHERE aid > {ACCOUNTS}; {DOCUMENTS}")

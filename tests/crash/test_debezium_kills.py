@@ -6,7 +6,6 @@ CI: 4 kills and 5,000 accounts. ONCESINK_FULL=1: 20 kills and pgbench's 100,000 
 same moments and changes again.
 """
 
-import os
 import random
 import time
 
@@ -14,6 +13,7 @@ import pytest
 
 from copies import await_equal, guide_settings
 from pgbench import initialize, load
+from seed import new_seed
 from service import SLOWNESS
 from shared_sql import Crew, holders
 
@@ -41,7 +41,7 @@ def kill_once(service, draw, aimed):
 def test_kills_under_load_leave_a_copy_that_equals_its_source(source, new_capture, database, whole_database_job,
                                                               tmp_path, full, tables):
     kills, accounts = (20, 100_000) if full else (4, 5000)
-    seed = int(os.environ.get("ONCESINK_SEED", random.randrange(1_000_000)))
+    seed = new_seed()
     print(f"\nONCESINK_SEED={seed}")
     draw, service = random.Random(seed), whole_database_job
     initialize(source, "tGpf")
@@ -78,7 +78,7 @@ def test_three_members_with_a_pattern_copy_a_database_that_gains_tables(source, 
     """The guide's job, with two more settings. Each kill deletes a ledger. A member looks for topics at its start, and
     then every 30 s: so the one that was killed knows more topics than the others."""
     kills, accounts = (20, 100_000) if full else (3, 5000)
-    seed = int(os.environ.get("ONCESINK_SEED", random.randrange(1_000_000)))
+    seed = new_seed()
     print(f"\nONCESINK_SEED={seed}")
     draw, service = random.Random(seed), whole_database_job
     assert service.settings["input.topics"].startswith("^")

@@ -3,7 +3,6 @@
 Jobs have the default settle wait. ONCESINK_SEED=N runs a storm again. Only with ONCESINK_FULL=1.
 """
 
-import os
 import pathlib
 import sys
 import time
@@ -14,6 +13,7 @@ from cluster import Cluster
 from cluster_job import Life
 from job import MODES
 from proxy import Api, Proxy, hold
+from seed import new_seed
 from test_cluster import Storm
 from trouble import await_true, make_internal_topics
 
@@ -120,7 +120,7 @@ class FarStorm(Storm):
 
 
 def test_a_distant_cluster_in_trouble_loses_and_doubles_nothing(far, peer, tmp_path):
-    seed = int(os.environ.get("ONCESINK_SEED") or time.time_ns() // 1000 % 10**9)
+    seed = new_seed()
     print(f"\nONCESINK_SEED={seed}", flush=True)
     storm = FarStorm(*far, peer.at(far[0].bootstrap), tmp_path, seed)
     try:

@@ -16,12 +16,13 @@ import re
 import shutil
 import time
 
-from campaign import FOLDER, MINUTES, data, new_seed
+from campaign import FOLDER, MINUTES, data
 from copies import Copy, differences, guide_connector, guide_settings, texts_as
 from debezium import LOGICAL, Capture, Connect
 from postgres import Postgres
 from postgres_tables import COMMON
 from random_source import copy_ddl, draw_tables, draw_transactions, source_ddl
+from seed import new_seed
 
 TABLES = 12
 TRANSACTIONS = 60       # between two comparisons

@@ -7,7 +7,6 @@ All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. ONCES
 """
 
 import collections
-import os
 import random
 import re
 import time
@@ -19,6 +18,7 @@ from gaps import COMPACTED, compact, produce, values
 from job import MODES
 from rate_rules import await_settled, settled
 from recover import recover
+from seed import new_seed
 from service import wait_until
 
 ROUNDS = 60 if FULL else 6
@@ -127,7 +127,7 @@ class Story:
 
 @pytest.mark.parametrize("kind", [*MODES, "sql"])
 def test_limits_hold_and_each_record_arrives_once(new_job, tmp_path, kind):
-    seed = int(os.environ.get("ONCESINK_SEED") or random.randrange(10**9))
+    seed = new_seed()
     print(f"\nONCESINK_SEED={seed}", flush=True)
     sql = tmp_path / "copy.sql"
     sql.write_text("INSERT INTO output (value) SELECT value || '' FROM batch;")

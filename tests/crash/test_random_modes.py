@@ -16,9 +16,10 @@ import time
 
 import pytest
 
-from campaign import ADVICE, Life, new_seed, run_lives
+from campaign import ADVICE, Life, run_lives
 from parallel import SideBySide
 from recover import recover
+from seed import new_seed
 from service import SLOWNESS, Service, failpoints
 
 LIVES = 3                       # side by side

@@ -18,9 +18,10 @@ import time
 
 import pytest
 
-from campaign import Life, new_seed, run_lives
+from campaign import Life, run_lives
 from job import MODES
 from parallel import SideBySide
+from seed import new_seed
 from service import Service, failpoints
 
 CASES = [*MODES, "both"]

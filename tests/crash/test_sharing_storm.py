@@ -17,6 +17,7 @@ import time
 from cluster import INTERNAL, Cluster
 from kafka import LONG_LIVED
 from members import HEARTBEAT_S, SESSION_S, Members
+from seed import new_seed
 from trouble import Trouble, make_internal_topics
 
 STORM_S, STORM_FULL_S = 180, 60 * float(os.environ.get("ONCESINK_MINUTES") or 60)
@@ -180,7 +181,7 @@ class Storm:
 
 
 def test_a_storm(peer, tmp_path, name, full):
-    seed = int(os.environ.get("ONCESINK_SEED") or time.time_ns() // 1000 % 10**9)
+    seed = new_seed()
     print(f"\nONCESINK_SEED={seed}", flush=True)
     with Cluster(jvm_options=[LONG_LIVED] if full else []) as cluster:
         topics = peer.at(cluster.bootstrap)

@@ -46,10 +46,6 @@ ADVICE = re.compile(r"(oncesink-recover|oncesinkd|kafka-topics\.sh|kafka-configs
 Sent = collections.namedtuple("Sent", "number topic partition offset key value headers timestamp start")
 
 
-def new_seed():
-    return int(os.environ.get("ONCESINK_SEED") or time.time_ns() // 1000 % 10**9)
-
-
 def text(data):
     return None if data is None else base64.b64encode(data).decode()
 

@@ -2,7 +2,6 @@
 oncesink-tables(7), "Reading a record back". ONCESINK_SEED=N repeats a random run."""
 
 import json
-import os
 import random
 import re
 import signal
@@ -12,6 +11,7 @@ import pytest
 
 from full import FULL
 from registry import Registry
+from seed import new_seed
 from table_line import Line
 
 PARTS = ("kafka_topic", "kafka_partition", "kafka_offset", "kafka_timestamp", "kafka_key", "kafka_raw")
@@ -102,7 +102,7 @@ def draw_record(draw, names):
 
 
 def test_random_records_are_read_back_after_kills(line):
-    seed = int(os.environ.get("ONCESINK_SEED") or random.randrange(10**9))
+    seed = new_seed()
     print(f"ONCESINK_SEED={seed}")
     draw = random.Random(seed)
     places = ["stage-before-commit", "stage-after-commit", "settle-before-commit"]

@@ -7,13 +7,13 @@ All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. ONCES
 """
 
 import json
-import os
 import random
 
 import pytest
 
 from changes import COMMON, TABLES, TIME_MS, Records, Table
 from full import FULL
+from seed import new_seed
 from service import Service
 
 ROUNDS = 10 if FULL else 1
@@ -22,7 +22,7 @@ RECORDS = 60 if FULL else 30    # of each table
 
 @pytest.fixture(params=range(ROUNDS))
 def draw(request):
-    seed = int(os.environ.get("ONCESINK_SEED") or random.randrange(10**9)) + request.param
+    seed = new_seed() + request.param
     print(f"\nONCESINK_SEED={seed}", flush=True)
     return random.Random(seed)
 

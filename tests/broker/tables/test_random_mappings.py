@@ -8,7 +8,6 @@ All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. ONCES
 
 import contextlib
 import json
-import os
 import random
 import re
 import sqlite3
@@ -17,6 +16,7 @@ import pytest
 
 from comparing import quoted
 from full import FULL
+from seed import new_seed
 from service import Service
 
 ROUNDS = 40 if FULL else 4
@@ -179,7 +179,7 @@ class Mapping:
 
 @pytest.fixture(params=range(ROUNDS))
 def mapping(request, name):
-    seed = int(os.environ.get("ONCESINK_SEED") or random.randrange(10**9))
+    seed = new_seed()
     print(f"\nONCESINK_SEED={seed}", flush=True)
     return Mapping(random.Random(seed + request.param), name, MODES[request.param % len(MODES)])
 
