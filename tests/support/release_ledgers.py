@@ -83,8 +83,10 @@ CASES = {
     "0.4": SINCE_0_2,
     "0.5": SINCE_0_2,
     "0.6": SINCE_0_6,
+    "0.7": SINCE_0_6,
 }
-WITH_TABLES = ["0.3", "0.4", "0.5", "0.6"]  # these have the cases of release_tables.py and release_values.py, too
+# These have the cases of release_tables.py and release_values.py, too.
+WITH_TABLES = ["0.3", "0.4", "0.5", "0.6", "0.7"]
 
 
 def clusters(release):

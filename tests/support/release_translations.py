@@ -15,7 +15,7 @@ from release_values import CONNECT, INTEGER, TEXT, named, struct
 from service import EXIT_S_MAX, program
 from sql_case import encoded
 
-WITH_TRANSLATIONS = ["0.6"]
+WITH_TRANSLATIONS = ["0.6", "0.7"]
 
 CONFLUENT = {"connector.class": "io.confluent.connect.jdbc.JdbcSinkConnector", "connection.user": "loader",
              "table.name.format": "t", "auto.create": "true", "auto.evolve": "true"}
@@ -75,10 +75,13 @@ TRANSLATIONS = {
     "string-key": Translation(
         {**UPSERTS, **STRING_KEY, "pk.fields": "k"}, "CREATE TABLE t (k text PRIMARY KEY, id int, city text)",
         [("plain", typed(ROW, **OSLO)), ('{"k":"inner"}', typed(ROW, **BERN))]),
-    "routed": Translation(      # the job creates the table, although the group has read the topic
+    "routed": Translation(
         {**DEBEZIUM, "transforms": "route", "transforms.route.type": "org.apache.kafka.connect.transforms.RegexRouter",
-         "transforms.route.regex": r"([^.]+)\.([^.]+)\.([^.]+)", "transforms.route.replacement": "$3"}, "", EVENTS),
+         "transforms.route.regex": r"([^.]+)\.([^.]+)\.([^.]+)", "transforms.route.replacement": "$3"},
+        "CREATE TABLE cities (id int PRIMARY KEY, city text)", EVENTS),
 }
+# The job creates the table, although the group has read the topic. Later files forbid that with input.start.takeover.
+WITHOUT_TABLE = [("0.6", "routed")]
 
 
 def kept(release, case, suffix):
@@ -102,7 +105,8 @@ def run_translated(release, case, folder, topics, postgres):
     """Gives the kept file the servers' addresses, and deletes its TODO lines. Returns the tables' types and rows."""
     name, topic = names(release, case)
     database, records = postgres.create(name), TRANSLATIONS[case].records
-    database.run(TRANSLATIONS[case].tables)
+    if (release, case) not in WITHOUT_TABLE:
+        database.run(TRANSLATIONS[case].tables)
     topics("create_topics", topics={topic: {"partitions": 1}})
     topics("produce", records=[{"topic": topic, "partition": 0, "key": encoded(its_key), "value": encoded(value)}
                                for its_key, value in [(None, "the sink has read this"), *records]])
