@@ -12,7 +12,7 @@ import pytest
 from job_status import LISTEN, await_not_told, await_told
 from kafka import java
 from members import SHARED
-from service import SLOWNESS, Service
+from service import SLOWNESS, Service, wait_until
 
 LOSER_S_MAX = 20 * SLOWNESS
 GROUP_LAGS = "may lack the last offsets"
@@ -225,15 +225,19 @@ def test_a_copy_beside_the_owner_fences_or_is_refused_but_never_both_deliver(new
     try:
         copy.start()
         job.feed(3000, first=300)
-        job.await_committed(3300)
+        both = job.service, copy
+        wait_until(lambda: job.tally()["records"] >= 3300 or not any(each.running() for each in both))
         deadline = time.monotonic() + LOSER_S_MAX       # it may still be about to deliver the same records
-        while 77 not in [each.process.poll() for each in (job.service, copy)]:
-            assert time.monotonic() < deadline, "\n".join(each.log_tail() for each in (job.service, copy))
+        while 77 not in [each.process.poll() for each in both]:
+            assert time.monotonic() < deadline, "\n".join(each.log_tail() for each in both)
             time.sleep(0.05)
-        for each in (job.service, copy):
+        for each in both:
             if each.running():
                 each.terminate()
                 each.wait()
+        for each in both:       # the loser's last fencing may have stopped the winner too (T6)
+            if "fenced for the fourth time" in each.log():
+                assert each.run("--until-end") in (0, 77), each.log_tail()
         job.assert_exactly_once(3300)
     finally:
         copy.close()
