@@ -131,6 +131,7 @@ static bool topics_count(struct topics *topics, struct err *err)
     if (topics->paused_count > 0 || !topics_have_leaders(topics)) {
         topic_pause_look(topics);
     }
+    topics_outputs_warn_of_leaders(topics);
     topics->counted_ms = clock_now_ms(&topics->runtime->clock);
     return true;
 }

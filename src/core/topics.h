@@ -43,9 +43,10 @@ struct topics {
     char clusters[SIDES][CLUSTER_ID_SIZE]; /* where they were last; "" = not known yet */
     struct broker_settings *brokers;       /* of the inputs' cluster, which has the group */
     struct broker_settings *other_brokers; /* of the outputs' cluster; NULL = it is the same */
-    int64_t counted_ms;  /* job clock: when partitions were last counted; 0 = do it now */
-    int64_t asked_ms;    /* job clock: when topic ids were last asked for */
-    int64_t searched_ms; /* job clock: when patterns last looked for topics; 0 = do it now */
+    int64_t counted_ms;         /* job clock: when partitions were last counted; 0 = do it now */
+    int64_t asked_ms;           /* job clock: when topic ids were last asked for */
+    int64_t searched_ms;        /* job clock: when patterns last looked for topics; 0 = do it now */
+    int64_t leaderless_told_ms; /* the last leaderless_since_ms that got a warning */
     bool access_judged;
     bool needs_all;               /* --until-end: no input is left out */
     struct definition definition; /* of the next plan */

@@ -1,8 +1,11 @@
 /* The output partitions. */
 #include "core/topics_outputs.h"
 
+#include "base/advice.h"
+#include "base/log.h"
 #include "parts/lost/lost.h"
 
+#include <inttypes.h>
 #include <string.h>
 
 bool topics_outputs_keep_apart(const struct topics *topics, const struct definition *definition,
@@ -65,6 +68,7 @@ bool topics_outputs_arrange(struct topics *topics, const struct definition *defi
     }
     ledger_outputs_deinit(&rows);
     outputs_learn_ids(topics, definition);
+    topics_outputs_warn_of_leaders(topics);
     return true;
 }
 
@@ -154,4 +158,23 @@ bool topics_outputs_check_ids(const struct topics *topics, struct err *err)
         }
     }
     return true;
+}
+
+void topics_outputs_warn_of_leaders(struct topics *topics)
+{
+    if (topics->runtime->config->delivery != DELIVERY_TRANSACTIONAL) {
+        return;
+    }
+    for (size_t i = 0; i < topics->outputs.count; i++) {
+        const struct topic_info *info =
+            topic_sides_find(&topics->metadata, SIDE_OUTPUTS, topics->outputs.items[i].topic);
+
+        if (info != NULL && info->leaderless_since_ms > topics->leaderless_told_ms) {
+            topics->leaderless_told_ms = info->leaderless_since_ms;
+            log_warning("output '%s'[%" PRId32 "] has no leader. If a transaction ends meanwhile, "
+                        "Kafka 4.3 and 4.4 may lose or duplicate its records (KAFKA-20734). When "
+                        "the job has gone on, check the outputs: %s",
+                        info->topic, info->leaderless, advice_command("audit").text);
+        }
+    }
 }

@@ -52,6 +52,11 @@ class Cluster:
         self.bootstrap = ",".join(node.bootstrap for node in self.nodes)
         self.proxied_bootstrap = ",".join(node.proxied_bootstrap for node in self.nodes)
 
+    def skipped_markers(self):
+        """What the brokers have logged of KAFKA-20734. They log the same of deleted topics."""
+        return "\n".join(line for node in self.nodes for line in node.log_path.read_text(errors="replace").splitlines()
+                         if "Couldn't find leader endpoint for partitions" in line)
+
     def __enter__(self):
         try:
             for node in self.nodes:

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "base/wait.h"
 #include "core/topics.h"
+#include "core/topics_outputs.h"
 #include "kafka/client.h"
 #include "kafka/client_quota.h"
 #include "parts/members/members.h"
@@ -190,6 +191,7 @@ void trouble_log(struct job *job)
     if (stands_still(job) && clock_monotonic_ms() - still->told_ms >= STILL_MS) {
         still->told_ms = clock_monotonic_ms();
         describe_replicas(&job->topics, still->replicas);
+        topics_outputs_warn_of_leaders(&job->topics);
         describe_cause(job, cause);
         log_warning("batch %" PRId64 ": waiting for brokers (%" PRIu64 " records on their way)%s%s",
                     job->active.plan.number, producer_in_flight(job->delivery.producer),
