@@ -207,8 +207,8 @@ static void warn_of_cut_time(const struct coercion *coercion, struct bytes text)
 {
     struct column *column = coercion->column;
 
-    if (!was_warned(column->warned, WARN_OF_CUT) && column_cuts_time(column, text) &&
-        warn_once(&column->warned, WARN_OF_CUT)) {
+    if (!was_warned(column->warned, WARN_OF_CUT_TIME) && column_cuts_time(column, text) &&
+        warn_once(&column->warned, WARN_OF_CUT_TIME)) {
         log_warning("%s: the column %s, a %s, keeps only a part of %.*s. To keep such values "
                     "whole, give it a wider type, or text",
                     coercion->def->name, column->name, column->type, (int)text.size, text.at);

@@ -200,6 +200,7 @@ enum warning {
     WARN_OF_RAW,         /* only kafka_raw gives a field back */
     WARN_OF_NAME,        /* a field can't have the column of its name */
     WARN_OF_CUT,         /* the column keeps less than the field's type has */
+    WARN_OF_CUT_TIME,    /* … or than a time's text has */
     WARN_OF_PLACEHOLDER, /* Debezium's placeholder is stored */
     WARN_OF_NULL,        /* a null may stand for a large value */
     WARN_OF_OLD_KEY,     /* an event may not tell its row's old key */
