@@ -376,7 +376,9 @@ def test_a_broker_that_stands_still_in_mid_batch_is_waited_for(own, peer, new_jo
     assert job.service.pid == pid
     job.service.await_log("batch 1 settled")
     # And once more, to the end: a graceful stop can't succeed, and becomes a forced one.
+    job.service.signal(signal.SIGSTOP)      # one batch takes all of it
     job.feed(2000, first=2000)
+    job.service.signal(signal.SIGCONT)
     await_true(lambda: job.service.in_doubt(), job.service)
     job.service.close_ledger()
     frozen()

@@ -22,9 +22,9 @@ RECORDS = 60 if FULL else 30    # of each table
 
 @pytest.fixture(params=range(ROUNDS))
 def draw(request):
-    seed = new_seed() + request.param
+    seed = new_seed()
     print(f"\nONCESINK_SEED={seed}", flush=True)
-    return random.Random(seed)
+    return random.Random(seed + request.param)
 
 
 class Comparison:
