@@ -34,9 +34,9 @@ MUST_CHECK bool topics_outputs_check_losses(const struct topics *topics, struct 
 /* Before a plan: the same error if an output topic was deleted and created again. */
 MUST_CHECK bool topics_outputs_check_ids(const struct topics *topics, struct err *err);
 
-/* Transactional mode: warns once each time that the metadata show an output without a leader. Some
- * brokers then leave out the marker that ends a transaction (protocol/README.md, What they rely
- * on). Asks nobody. */
+/* Transactional mode: warns when the metadata newly show outputs without a leader, and names at
+ * least one. Some brokers then leave out the marker that ends a transaction (protocol/README.md,
+ * What they rely on). Asks nobody. */
 void topics_outputs_warn_of_leaders(struct topics *topics);
 
 #endif

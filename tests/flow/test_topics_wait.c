@@ -8,6 +8,7 @@
 #include "config/config_names.h"
 #include "core/keeper.h"
 #include "core/topics.h"
+#include "core/topics_outputs.h"
 #include "kafka/client_cluster.h"
 #include "parts/clusters/clusters.h"
 #include "parts/create/create.h"
@@ -239,6 +240,27 @@ static void a_partition_without_a_leader_stops_its_topic_until_it_has_one(void *
     free_job(job);
 }
 
+static void only_a_transactional_job_tells_of_an_output_without_a_leader(void **state)
+{
+    struct side_by_side *job = new_job();
+    struct topics *topics = &job->topics;
+    struct topic_info *info;
+    struct definition_output output = {.topic = "there_out", .partitions = 1};
+    const struct definition definition = {.outputs = &output, .output_count = 1};
+    struct err err;
+
+    (void)state;
+    info = (struct topic_info *)topic_sides_find(&topics->metadata, SIDE_OUTPUTS, output.topic);
+    info->leaderless_since_ms = 7;
+    assert_true(topics_outputs_arrange(topics, &definition, &err));
+    assert_int_equal(topics->leaderless_told_ms, 0);
+
+    topics->config->delivery = DELIVERY_TRANSACTIONAL;
+    assert_true(topics_outputs_arrange(topics, &definition, &err));
+    assert_int_equal(topics->leaderless_told_ms, 7);
+    free_job(job);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -249,6 +271,7 @@ int main(void)
         cmocka_unit_test(a_batch_does_not_wait_for_a_topic_that_was_deleted),
         cmocka_unit_test(any_trouble_that_would_stop_the_job_stops_its_topic_only),
         cmocka_unit_test(a_partition_without_a_leader_stops_its_topic_until_it_has_one),
+        cmocka_unit_test(only_a_transactional_job_tells_of_an_output_without_a_leader),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
