@@ -24,6 +24,7 @@ LAYOUTS = {
     "strangers": {"inputs": {"in": 3}, "outputs": {"out": 3}},
 }
 CI_TRANSACTIONAL = ["two_topics_to_one", "strangers"]
+CHECK_S_MAX = 1200      # in the full size, one checker reads the millions of records of several layouts at once
 
 
 def has_layout(mode, layout, full):
@@ -66,12 +67,12 @@ def campaign(topics, folder, case, size):
         if strangers:   # a read_committed reader waits for their open transactions
             strangers.stop()
             strangers.result()
-            wanted = job.check()["in"]
+            wanted = job.check(timeout_s=CHECK_S_MAX)["in"]
             job.await_relayed(wanted, timeout_s=300)
         took_s = time.monotonic() - began
         job.await_relayed(wanted)
         job.service.stop()
-        result = job.check()
+        result = job.check(timeout_s=CHECK_S_MAX)
         assert_counts_agree(job)
         return result, killer.classes(), killer.found, took_s, job.service.log_tail()
     finally:
