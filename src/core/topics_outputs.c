@@ -3,6 +3,7 @@
 
 #include "base/advice.h"
 #include "base/log.h"
+#include "core/keeper.h"
 #include "parts/lost/lost.h"
 
 #include <inttypes.h>
@@ -162,8 +163,8 @@ bool topics_outputs_check_ids(const struct topics *topics, struct err *err)
 
 void topics_outputs_warn_of_leaders(struct topics *topics)
 {
-    if (topics->runtime->config->delivery != DELIVERY_TRANSACTIONAL) {
-        return;
+    if (topics->keeper->marks_later) {
+        return; /* it has no transactions */
     }
     for (size_t i = 0; i < topics->outputs.count; i++) {
         const struct topic_info *info =

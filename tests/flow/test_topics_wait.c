@@ -255,7 +255,7 @@ static void only_a_transactional_job_tells_of_an_output_without_a_leader(void **
     assert_true(topics_outputs_arrange(topics, &definition, &err));
     assert_int_equal(topics->leaderless_told_ms, 0);
 
-    topics->config->delivery = DELIVERY_TRANSACTIONAL;
+    topics->keeper = &KEEPER_GROUP;
     assert_true(topics_outputs_arrange(topics, &definition, &err));
     assert_int_equal(topics->leaderless_told_ms, 7);
     free_job(job);
