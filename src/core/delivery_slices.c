@@ -11,13 +11,14 @@
 #include "core/copying.h"
 #include "core/delivery_producer.h"
 #include "core/keeper.h"
+#include "core/topics_outputs.h"
 #include "parts/topic_pause/topic_pause.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { SLICE_RECORDS_MAX = 500000 };
+enum { SLICE_RECORDS_MAX = 500000, DRAIN_STEP_MS = 8000, LEADERS_ANSWER_MS = 500 };
 
 bool delivery_slice_open(struct delivery *delivery, struct err *err)
 {
@@ -208,17 +209,34 @@ static bool commit(struct delivery *delivery, bool last, struct err *err)
     return ok;
 }
 
+/* Waits for all acknowledgements. The loop doesn't turn meanwhile, so nobody else would notice an
+ * output without a leader. */
+static bool drain(struct delivery *delivery, struct err *err)
+{
+    struct patience step = loop_patience(&delivery->runtime->loop, DRAIN_STEP_MS);
+    struct patience answer = loop_patience(&delivery->runtime->loop, LEADERS_ANSWER_MS);
+    struct err ignored;
+
+    while (!producer_drain(delivery->producer, &step, err)) {
+        if (err->kind != ERR_TEMPORARY) {
+            return false;
+        }
+        if (topic_sides_refresh(&delivery->topics->metadata, &answer, &ignored)) {
+            topics_outputs_warn_of_leaders(delivery->topics);
+        }
+    }
+    return true;
+}
+
 bool delivery_slice_end(struct delivery *delivery, bool last, struct err *err)
 {
     struct active_batch *active = delivery->active;
-    struct patience patience = loop_patience(&delivery->runtime->loop, -1);
 
     if (delivery->transaction == NULL) {
         return true;
     }
-    if (!producer_drain(delivery->producer, &patience, err) ||
-        !failpoint("deliver-last-acked", err) || !delivery_await_disk(delivery, true, err) ||
-        !commit(delivery, last, err)) {
+    if (!drain(delivery, err) || !failpoint("deliver-last-acked", err) ||
+        !delivery_await_disk(delivery, true, err) || !commit(delivery, last, err)) {
         return false;
     }
     active->slices++;

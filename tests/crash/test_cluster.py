@@ -339,17 +339,21 @@ def output_without_leader(cluster, job):
 
 
 @in_full_size
-@pytest.mark.parametrize("mode, is_busy", [("transactional", False), ("transactional", True), ("idempotent", True)])
-def test_only_a_transactional_job_warns_of_an_output_without_a_leader_and_once(cluster, two_jobs, mode, is_busy):
+@pytest.mark.parametrize("mode, count", [("transactional", 0), ("transactional", 4000), ("transactional", 10_000),
+                                         ("idempotent", 4000)])
+def test_only_a_transactional_job_warns_of_an_output_without_a_leader_and_once(cluster, two_jobs, mode, count):
+    """By `count`, it is idle, or waits at the end of its batch, or at the end of the batch's first slice."""
     jobs, _, _ = two_jobs(inputs={"in": 1}, outputs={"out": 1}, replicas={"out": 1})
     job = dict(zip(MODES, jobs, strict=True))[mode]
     job.feed(300)
     job.service.start(delay_us=2000)
     job.await_relayed(300)
-    if is_busy:
-        job.feed(10_000, first=300)
+    if count:
+        job.service.signal(signal.SIGSTOP)      # one batch takes all of it
+        job.feed(count, first=300)
+        job.service.signal(signal.SIGCONT)
     with output_without_leader(cluster, job):
-        job.service.await_log("waiting for brokers" if is_busy else NO_LEADER, 90)
+        job.service.await_log(NO_LEADER if mode == "transactional" else "waiting for brokers", 55)
         time.sleep(10)      # it asks the brokers again
     assert job.service.log().count("KAFKA-20734") == (mode == "transactional"), job.service.log_tail()
 
