@@ -8,6 +8,7 @@
  *                  left out). The actions:
  *                  kill    sends itself SIGKILL
  *                  term    prints the wall time on stderr, sends itself SIGTERM and goes on
+ *                  stop    sends itself SIGSTOP, and goes on after SIGCONT
  *                  hang    never returns
  *                  pause   waits 200 ms and goes on, at the NTH pass and at each one after it
  *                  error   failpoint() fails, like any other call

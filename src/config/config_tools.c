@@ -131,16 +131,29 @@ char *config_tools_partitions(const struct config *config, enum side side, const
     return command;
 }
 
+char *config_tools_abort(const struct config *config, enum side side, const char *topic,
+                         int32_t partition, int64_t offset)
+{
+    char *reach = config_tools_reach(config, side);
+    char *command = mem_print("kafka-transactions.sh %s abort --topic %s --partition %" PRId32
+                              " --start-offset %" PRId64,
+                              reach, topic, partition, offset);
+
+    free(reach);
+    return command;
+}
+
 char *config_tools_transaction(const struct config *config, enum side side, const char *topic,
                                int32_t partition, int64_t offset)
 {
     char *reach = config_tools_reach(config, side);
+    char *command = config_tools_abort(config, side, topic, partition, offset);
     char *advice = mem_print(
         "whose it is: kafka-transactions.sh %s describe-producers --topic %s --partition %" PRId32
-        "; to end it, if its producer is gone: kafka-transactions.sh %s abort --topic %s "
-        "--partition %" PRId32 " --start-offset %" PRId64,
-        reach, topic, partition, reach, topic, partition, offset);
+        "; to end it, if its producer is gone: %s",
+        reach, topic, partition, command);
 
+    free(command);
     free(reach);
     return advice;
 }

@@ -24,7 +24,11 @@ char *config_tools_grant(const struct config *config, enum side side, const char
 char *config_tools_partitions(const struct config *config, enum side side, const char *topic,
                               int32_t there, int32_t needed);
 
-/* How to find the transaction that is open at the offset, and how to end it. */
+/* Aborts the transaction that is open at the offset, in this partition only. */
+char *config_tools_abort(const struct config *config, enum side side, const char *topic,
+                         int32_t partition, int64_t offset);
+
+/* How to find that transaction's producer, and then the same. */
 char *config_tools_transaction(const struct config *config, enum side side, const char *topic,
                                int32_t partition, int64_t offset);
 

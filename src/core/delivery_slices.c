@@ -40,6 +40,7 @@ bool delivery_slice_open(struct delivery *delivery, struct err *err)
         copying->slice_from = mem_grow(copying->slice_from, count, sizeof(*copying->slice_from));
         memcpy(copying->slice_from, copying->positions, count * sizeof(*copying->slice_from));
     }
+    outputs_begin_transaction(&delivery->topics->outputs);
     return transaction_begin(delivery->transaction, err);
 }
 
@@ -228,6 +229,11 @@ static bool drain(struct delivery *delivery, struct err *err)
     return true;
 }
 
+static bool store_committed(void *arg, struct err *err)
+{
+    return topics_outputs_store_committed(arg, err);
+}
+
 bool delivery_slice_end(struct delivery *delivery, bool last, struct err *err)
 {
     struct active_batch *active = delivery->active;
@@ -243,5 +249,7 @@ bool delivery_slice_end(struct delivery *delivery, bool last, struct err *err)
     group_mark_committed(delivery->mark);
     log_debug("batch %" PRId64 ": slice %" PRId64 " committed%s", active->plan.number,
               active->slices, last ? ", the last one" : "");
-    return true;
+    outputs_commit_transaction(&delivery->topics->outputs);
+    /* The settlement stores the last one. */
+    return last || runtime_transaction(delivery->runtime, store_committed, delivery->topics, err);
 }

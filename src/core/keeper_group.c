@@ -7,6 +7,7 @@
  *     new incarnation stored → new producer → init: earlier epochs are refused, what they left open
  *                                             is aborted → the group tells what has arrived
  *                                                          (resume.c; parts/members)
+ *                                             → the outputs agree (T10, the skipped marker)
  *
  * Whatever fails here with a producer that is of no use begins again at the top, after a pause. A
  * producer that the brokers fenced (T6, fenced by ourselves) has lost to an unknown incarnation,
@@ -23,6 +24,7 @@
 #include "core/resume.h"
 #include "core/topics.h"
 #include "parts/acls/acls.h"
+#include "parts/markers/markers.h"
 #include "parts/members/members.h"
 #include "parts/reconfigure/reconfigure.h"
 
@@ -98,7 +100,7 @@ bool keeper_group_ready(struct recovery *recovery, struct err *err)
 
         delivery_producer_end(delivery, false);
         if ((!fenced || judge_fenced(recovery, err)) && begin_anew(recovery, err)) {
-            return true;
+            break;
         }
         if (recovery->topics->keeper == &KEEPER_GROUP &&
             reconfigure_can_do_without_last_id(recovery, err)) {
@@ -113,6 +115,11 @@ bool keeper_group_ready(struct recovery *recovery, struct err *err)
             return false;
         }
     }
+    if (!markers_check(recovery, err)) {
+        delivery_producer_end(delivery, false); /* it must send nothing */
+        return false;
+    }
+    return true;
 }
 
 static bool replace_and_resume(struct recovery *recovery, struct err *err)

@@ -169,6 +169,9 @@ static bool settle_steps(void *arg, struct err *err)
     } else {
         ok = topics_outputs_store(&job->topics, err);
     }
+    if (ok && job->delivery.transaction != NULL) {
+        ok = topics_outputs_store_committed(&job->topics, err);
+    }
     return ok && failpoint("settle-before-commit", err);
 }
 

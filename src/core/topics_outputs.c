@@ -117,6 +117,25 @@ void topics_outputs_stored(struct topics *topics)
     }
 }
 
+bool topics_outputs_store_committed(const struct topics *topics, struct err *err)
+{
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < topics->outputs.count; i++) {
+        const struct output *output = &topics->outputs.items[i];
+        const struct ledger_output row = {
+            .topic = output->topic,
+            .partition = output->partition,
+            .next_offset = output->committed,
+            .committed_offset = output->committed,
+        };
+
+        ok = output->committed == 0 ||
+             ledger_output_put_committed(topics->runtime->ledger, &row, err);
+    }
+    return ok;
+}
+
 /* ---- has an output lost records? ---- */
 
 bool topics_outputs_take_end(const struct topics *topics, struct output *output, int64_t end,

@@ -19,6 +19,10 @@ MUST_CHECK bool topics_outputs_store(const struct topics *topics, struct err *er
 /* The transaction with all places was committed. */
 void topics_outputs_stored(struct topics *topics);
 
+/* [txn] A transaction of the batch under way is committed: the ledger learns its last record in
+ * each output (T10, the skipped marker). The next transaction must not begin before that. */
+MUST_CHECK bool topics_outputs_store_committed(const struct topics *topics, struct err *err);
+
 /* Each partition of the output has the records of one input partition at most. */
 bool topics_outputs_keep_apart(const struct topics *topics, const struct definition *definition,
                                const char *output);

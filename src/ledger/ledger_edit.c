@@ -99,6 +99,7 @@ static const char BEGIN_ANEW_SQL[] =
     "DELETE FROM oncesink_set_aside;"
     "DELETE FROM oncesink_refused_row;"
     "DELETE FROM oncesink_loss;"
+    "UPDATE oncesink_output SET committed_offset = 0;"
     "DELETE FROM oncesink_void_batches;"
     "INSERT INTO oncesink_void_batches SELECT 0, batch FROM oncesink_ledger WHERE batch > 0;"
     "UPDATE oncesink_ledger SET settled = batch, pruned = batch WHERE id = 1;"

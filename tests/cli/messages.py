@@ -50,6 +50,7 @@ RELAYED: dict[str, list[str | None]] = {
     "database_shared.c": ["writes the missing rows again"],
     "drift.c": [None],  # drift_add_sign(), whose callers count
     "log.c": ["nobody read the log"],
+    "markers.c": ["has a hanging transaction of this job"],
     "output_table_source.c": ["may differ from its source now"] * 2,
     "patterns.c": ["isn't there any more: the job goes on without it"],
     "postgres.c": ["PostgreSQL doesn't answer"],

@@ -10,7 +10,6 @@ ONCESINK_FULL=1: 300.
 """
 
 import collections
-import contextlib
 import random
 import signal
 import time
@@ -22,9 +21,7 @@ from cluster import Cluster
 from cluster_job import SETTLE_MS, Life
 from full import FULL, in_full_size
 from job import MODES, Job
-from recover import recover
 from seed import new_seed
-from service import wait_until
 from trouble import MOMENTS, Trouble, await_true, make_internal_topics
 
 KILLS, KILLS_FULL = 8, 300     # in each mode
@@ -316,64 +313,6 @@ def test_a_partition_without_a_leader_stops_its_topic_only(cluster, topics, two_
         job.await_relayed(4300)
         job.service.stop()
         job.assert_exactly_once(4300)
-
-
-NO_LEADER = r"output '.*'\[0\] has no leader.*KAFKA-20734.*oncesink-recover audit"
-
-
-@contextlib.contextmanager
-def output_without_leader(cluster, job):
-    """Kills the broker with its only replica, which leads nothing else that the job needs."""
-    output, = job.outputs
-    number = job.topics("leaders", topics=[output])[output]["0"]["leader"]
-    trouble = Trouble(cluster, job.topics, random.Random(1))
-    trouble.await_in_sync(job.inputs)
-    trouble.free_of_leaders(job.inputs, number)
-    trouble.node(number).kill()
-    try:
-        await_true("the output has no leader", lambda: all(
-            partitions(node.port, [output])[output, 0].leader < 0 for node in set(cluster.nodes) - {trouble.node(number)}))
-        yield
-    finally:
-        trouble.node(number).start()
-
-
-@in_full_size
-@pytest.mark.parametrize("mode, count", [("transactional", 0), ("transactional", 4000), ("transactional", 10_000),
-                                         ("idempotent", 4000)])
-def test_only_a_transactional_job_warns_of_an_output_without_a_leader_and_once(cluster, two_jobs, mode, count):
-    """By `count`, it is idle, or waits at the end of its batch, or at the end of the batch's first slice."""
-    jobs, _, _ = two_jobs(inputs={"in": 1}, outputs={"out": 1}, replicas={"out": 1})
-    job = dict(zip(MODES, jobs, strict=True))[mode]
-    job.feed(300)
-    job.service.start(delay_us=2000)
-    job.await_relayed(300)
-    if count:
-        job.service.signal(signal.SIGSTOP)      # one batch takes all of it
-        job.feed(count, first=300)
-        job.service.signal(signal.SIGCONT)
-    with output_without_leader(cluster, job):
-        job.service.await_log(NO_LEADER if mode == "transactional" else "waiting for brokers", 55)
-        time.sleep(10)      # it asks the brokers again
-    assert job.service.log().count("KAFKA-20734") == (mode == "transactional"), job.service.log_tail()
-
-
-@in_full_size
-def test_audit_finds_the_duplicates_that_a_skipped_abort_marker_leaves(cluster, two_jobs):
-    """KAFKA-20734. This fails with a Kafka that has mended it: then correct the versions in warning and manuals."""
-    (_, job), _, (_, output) = two_jobs(inputs={"in": 1}, outputs={"out": 1}, replicas={"out": 1})
-    job.service.settings["producer.transaction.timeout.ms"] = 120_000
-    assert job.service.run("--until-end") == 0, job.service.log_tail()
-    job.feed(300)
-    assert job.service.run(failpoint="deliver-last-acked:kill") == -9, job.service.log_tail()
-    with output_without_leader(cluster, job):
-        job.service.start(ready=False)
-        job.service.await_log(NO_LEADER, 90)
-        wait_until(lambda: output in cluster.skipped_markers(), 180)
-    job.service.await_log("batch 1 settled", 120)
-    job.await_committed(600)
-    audit = recover("audit", job.service.file)
-    assert audit.code == 2 and "it is there twice" in audit.text, audit
 
 
 def settled(job):

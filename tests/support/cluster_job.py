@@ -9,6 +9,8 @@ import time
 
 from job import MODES, Job
 from kills import assert_counts_agree
+from markers import LOST, advised_aborts, kafka_transactions
+from recover import follow
 
 RATE = 200              # records a second
 MORE = 1000
@@ -32,6 +34,7 @@ class Life:
         self.topics = topics
         self.at_risk = False    # an unclean election has begun
         self.lost = {}
+        self.aborts = set()     # commands for hanging transactions that were followed
         self.rounds = 0
         self.job = Job(
             topics, folder, f"{'frail' if frail else 'firm'}-{'old' if old else 'young'}-{mode}-{next(_numbers)}",
@@ -79,6 +82,10 @@ class Life:
             assert time.monotonic() < deadline, (
                 f"{self}: {self.settled()}, not {count}, after {SETTLED_S_MAX} s\n"
                 f"{self.service.log_tail(20000)}")
+            for arguments in advised_aborts(self.service) - self.aborts:
+                assert self.at_risk, f"{self}: its output always had a leader\n{self.service.log_tail()}"
+                kafka_transactions(arguments)
+                self.aborts.add(arguments)
             time.sleep(0.02)
 
     def await_batch(self):
@@ -99,6 +106,8 @@ class Life:
         if complete:
             self.service.stop()
             self._judge_outputs(sent)
+        elif LOST in self.service.log():
+            self._judge_aborted()
         else:
             self._judge_refusal()
         doubled = self.service.rows("SELECT text FROM events WHERE kind = 'double'")
@@ -116,6 +125,15 @@ class Life:
         assert not result["lost"], f"the cluster lost records, and the job went on in silence: {story}"
         assert result["clean"] and result["out"] == sent, story
         assert_counts_agree(self.job)
+
+    def _judge_aborted(self):
+        """T10, the skipped marker. The loss was real if replay finds records to send, and none is a duplicate."""
+        assert "\n0 records were sent again" not in follow(self.service, "replay").text
+        if self.service.run("--until-end") == 77:       # another partition was cut
+            follow(self.service, "replay")
+            assert self.service.run("--until-end") == 0, self.service.log_tail()
+        result = self.job.check()
+        assert result["missing"] == result["doubled"] == 0, f"{self}: {result}"
 
     def _judge_refusal(self):
         refusal = self.service.one("SELECT text FROM events WHERE kind = 'refusal'")["text"]

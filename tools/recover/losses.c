@@ -38,53 +38,48 @@ static bool judge_output(struct survey_partition *partition, bool is_other,
     return true;
 }
 
-static bool judge_outputs(struct survey *survey, bool moved, struct err *err)
+/* The losses that the job has met. */
+struct stored_losses {
+    struct ledger_loss *items;
+    size_t count;
+};
+
+static const struct ledger_loss *find_stored(const struct stored_losses *stored,
+                                             const struct survey_partition *partition)
 {
-    const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
-    struct ledger_loss *stored = NULL;
-    size_t count = 0;
-    bool ok = ledger_losses_load(survey->ledger, &stored, &count, err);
-
-    for (size_t i = 0; ok && i < outputs->count; i++) {
-        struct survey_partition *partition = &outputs->items[i];
-        const struct ledger_loss *met = NULL;
-
-        for (size_t s = 0; s < count; s++) {
-            if (stored[s].partition == partition->partition &&
-                strcmp(stored[s].topic, partition->topic) == 0) {
-                met = &stored[s];
-            }
+    for (size_t i = 0; i < stored->count; i++) {
+        if (stored->items[i].partition == partition->partition &&
+            strcmp(stored->items[i].topic, partition->topic) == 0) {
+            return &stored->items[i];
         }
-        ok = judge_output(partition, moved || partition->is_other, met, err);
     }
-    free(stored);
-    return ok;
+    return NULL;
 }
 
-bool losses_find(struct survey *survey, struct losses *losses, const char *what_next,
-                 struct err *err)
+static void losses_list(struct survey *survey, const struct stored_losses *stored,
+                        struct losses *losses, const char *what_next)
 {
     const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
     char from[NUMBER_SIZE];
     char until[NUMBER_SIZE];
 
-    survey->takes_others = true;
-    if (!survey_open_ledger(survey, err) || !survey_ask_topics(survey, err) ||
-        !survey_has_moved(survey, SIDE_OUTPUTS, &losses->moved, err)) {
-        return false;
-    }
-    survey_settle(survey); /* a new leader may tell an end that is still too low */
-    if (!survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err) ||
-        !judge_outputs(survey, losses->moved, err)) {
-        return false;
-    }
     survey_keep(survey, SIDE_OUTPUTS, is_lost, NULL);
     losses->items = mem_array(outputs->count, sizeof(*losses->items));
     for (size_t i = 0; i < outputs->count; i++) {
         const struct survey_partition *partition = &outputs->items[i];
+        const struct ledger_loss *met = find_stored(stored, partition);
         struct ledger_loss *loss = &losses->items[i];
         const char *how = partition->is_other ? "was created again, without" : "has lost";
 
+        if (met != NULL && met->is_aborted && met->found_offset == partition->from) {
+            *loss = *met;
+            answer_add(&survey->answer,
+                       "%s[%d] has lost what the job had committed last, up to offset %s: "
+                       "only a consumer with isolation.level=read_uncommitted gets it. %s",
+                       loss->topic, (int)loss->partition, text_number(loss->found_offset, until),
+                       what_next);
+            continue;
+        }
         *loss = (struct ledger_loss){.partition = partition->partition,
                                      .known_offset = partition->until,
                                      .found_offset = partition->from};
@@ -98,7 +93,34 @@ bool losses_find(struct survey *survey, struct losses *losses, const char *what_
     if (losses->moved && outputs->count == 0) {
         answer_add(&survey->answer, "The outputs are on another cluster now.");
     }
-    return true;
+}
+
+bool losses_find(struct survey *survey, struct losses *losses, const char *what_next,
+                 struct err *err)
+{
+    const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
+    struct stored_losses stored = {0};
+    bool ok;
+
+    survey->takes_others = true;
+    if (!survey_open_ledger(survey, err) || !survey_ask_topics(survey, err) ||
+        !survey_has_moved(survey, SIDE_OUTPUTS, &losses->moved, err)) {
+        return false;
+    }
+    survey_settle(survey); /* a new leader may tell an end that is still too low */
+    ok = survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err) &&
+         ledger_losses_load(survey->ledger, &stored.items, &stored.count, err);
+    for (size_t i = 0; ok && i < outputs->count; i++) {
+        struct survey_partition *partition = &outputs->items[i];
+
+        ok = judge_output(partition, losses->moved || partition->is_other,
+                          find_stored(&stored, partition), err);
+    }
+    if (ok) {
+        losses_list(survey, &stored, losses, what_next);
+    }
+    free(stored.items);
+    return ok;
 }
 
 bool losses_accept(const struct survey *survey, const struct losses *losses, struct err *err)

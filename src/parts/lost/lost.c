@@ -3,6 +3,7 @@
 
 #include "base/advice.h"
 #include "base/log.h"
+#include "core/keeper.h"
 #include "core/topics_outputs.h"
 #include "parts/clusters/clusters.h"
 
@@ -58,34 +59,58 @@ static bool lost_tell(const struct topics *topics, const struct ledger_loss *los
 {
     const struct config *config = topics->runtime->config;
     bool can_replay = !config_kind(config)->keeps_state;
-    char goes_on[64] = "was emptied";
+    const char *cause = "truncated by an unclean leader election, or deleted and created again";
+    char now[64] = "was emptied";
 
-    if (loss->found_offset > 0) {
-        snprintf(goes_on, sizeof(goes_on), "now goes on at %" PRId64, loss->found_offset);
+    if (loss->is_aborted) {
+        can_replay &= !topics->keeper->shares_inputs && config->provenance == PROVENANCE_HEADERS;
+        cause =
+            "brokers have skipped their commit marker, KAFKA-20734, or a person has aborted them";
+        snprintf(now, sizeof(now), "the last of them are aborted");
+    } else if (loss->found_offset > 0) {
+        snprintf(now, sizeof(now), "now goes on at %" PRId64, loss->found_offset);
     }
     return err_set(err, ERR_DECISION, 0,
                    "output '%s'[%d] has lost records: it had them up to offset %" PRId64
-                   ", and %s (truncated by an unclean leader election, or deleted and created "
-                   "again). To go on without them: %s%s%s",
-                   loss->topic, (int)loss->partition, loss->known_offset - 1, goes_on,
+                   ", and %s (%s). To go on without them: %s%s%s",
+                   loss->topic, (int)loss->partition, loss->known_offset - 1, now, cause,
                    advice_command("accept-loss").text, can_replay ? "; to send them again: " : "",
                    can_replay ? advice_command("replay").text : "");
+}
+
+static bool lost_store(const struct topics *topics, const char *topic, struct ledger_loss *loss,
+                       struct err *err)
+{
+    const struct runtime *runtime = topics->runtime;
+
+    snprintf(loss->topic, sizeof(loss->topic), "%s", topic);
+    return clusters_check_again(topics, SIDE_OUTPUTS, err) &&
+           ledger_loss_put(runtime->ledger, loss, clock_wall_ms(&runtime->clock), err);
 }
 
 bool lost_refuse(const struct topics *topics, const struct output *output, int64_t found_offset,
                  struct err *err)
 {
-    const struct runtime *runtime = topics->runtime;
     struct ledger_loss loss = {
         .partition = output->partition,
         .known_offset = output->next,
         .found_offset = found_offset,
     };
 
-    snprintf(loss.topic, sizeof(loss.topic), "%s", output->topic);
-    return clusters_check_again(topics, SIDE_OUTPUTS, err) &&
-           ledger_loss_put(runtime->ledger, &loss, clock_wall_ms(&runtime->clock), err) &&
-           lost_tell(topics, &loss, err);
+    return lost_store(topics, output->topic, &loss, err) && lost_tell(topics, &loss, err);
+}
+
+bool lost_refuse_aborted(const struct topics *topics, const struct ledger_output *output,
+                         struct err *err)
+{
+    struct ledger_loss loss = {
+        .partition = output->partition,
+        .known_offset = output->committed_offset,
+        .found_offset = output->committed_offset - 1,
+        .is_aborted = true,
+    };
+
+    return lost_store(topics, output->topic, &loss, err) && lost_tell(topics, &loss, err);
 }
 
 bool lost_check_decided(const struct topics *topics, struct err *err)

@@ -24,6 +24,10 @@ void lost_warn_of_compaction(const char *output);
 bool lost_refuse(const struct topics *topics, const struct output *output, int64_t found_offset,
                  struct err *err);
 
+/* The same if the output's last committed record is aborted (T10, the skipped marker). */
+bool lost_refuse_aborted(const struct topics *topics, const struct ledger_output *output,
+                         struct err *err);
+
 /* At the start: ERR_DECISION, with the same words, while a loss waits for its decision. */
 MUST_CHECK bool lost_check_decided(const struct topics *topics, struct err *err);
 

@@ -78,7 +78,7 @@ def test_what_the_next_start_would_refuse_of_the_ledger_is_told(new_job):
     source, = job.inputs
     connection = sqlite3.connect(ledger)
     connection.execute("UPDATE oncesink_input SET topic_id = 'deleted-since'")
-    connection.execute("INSERT INTO oncesink_loss VALUES (?, 0, 5, 0, 0)", [*job.outputs])
+    connection.execute("INSERT INTO oncesink_loss VALUES (?, 0, 5, 0, 0, 0)", [*job.outputs])
     connection.commit()
     connection.close()
     read_only = 'mount --bind "$0" "$0" && mount -o remount,bind,ro "$0" && exec "$@"'

@@ -1,0 +1,176 @@
+"""T10, the skipped marker, on one broker. These tests bring about what a skipped marker leaves, by other means.
+In crash/test_skipped_markers.py the brokers do skip it."""
+
+import contextlib
+import signal
+import sqlite3
+import time
+
+import pytest
+
+from full import in_full_size
+from markers import COMMITTED, HANGING, LOST, UNSURE, advised_aborts, kafka_transactions, start_until_commit
+from members import SHARED
+from recover import finish, follow, recover, refuse_to_run, refused, run_to_end
+from service import wait_until
+
+MODE = {"delivery.mode": "transactional", "producer.transaction.timeout.ms": 300_000}
+
+
+def make(new_job, settings=None, partitions=1):
+    """It has copied 100 records."""
+    job = new_job(inputs={"in": partitions}, outputs={"out": partitions}, settings={**MODE, **(settings or {})})
+    job.output, = job.outputs
+    job.feed(100)
+    job.service.start()
+    job.service.await_log("batch 1 settled")
+    job.service.stop()
+    return job
+
+
+def ends(job, partition=0):
+    return job.topics("ends", topics=[job.output])[job.output][str(partition)]
+
+
+def abort(job, partition):
+    kafka_transactions(f"--bootstrap-server {job.topics.bootstrap} abort --topic {job.output} "
+                       f"--partition {partition} --start-offset {ends(job, partition)['stable']}")
+
+
+def lose_commit(job, *arguments, partitions=(0,)):
+    """The output gets an abort marker, and then the job commits."""
+    start_until_commit(job.service, *arguments)
+    for partition in partitions:
+        abort(job, partition)
+    job.service.signal(signal.SIGCONT)
+
+
+def leave_hanging(job):
+    """The next start has another transactional.id, and has forgotten the last. So it ends nothing."""
+    assert job.service.run(failpoint="deliver-last-acked:kill") == -9, job.service.log_tail()
+    other = job.service.settings["transactional.id"] = f"{job.output}-other"
+    with contextlib.closing(sqlite3.connect(job.service.ledger)) as ledger, ledger:
+        ledger.execute("UPDATE oncesink_setting SET value = ? WHERE name = 'transactional.id'", [other])
+
+
+def abort_as_advised(job, count):
+    wait_until(lambda: len(advised_aborts(job.service)) == count, 60)
+    for arguments in advised_aborts(job.service):
+        kafka_transactions(arguments)
+
+
+def test_aborted_records_of_a_committed_batch_stop_the_job_and_replay_sends_them(new_job):
+    job = make(new_job, partitions=3)
+    job.feed(300, first=100)
+    lose_commit(job, "--until-end", partitions=(0, 2))
+    assert job.service.wait() == 0
+    job.feed(30, first=400)
+    for _ in range(2):
+        refuse_to_run(job, LOST)
+    assert job.tally()["records"] == 200
+    assert "200 records were sent again" in follow(job.service, "replay").text
+    finish(job, 430)
+    assert recover("audit", job.service.file).code == 0
+
+
+def test_the_same_for_a_slice_of_the_batch_in_doubt(new_job):
+    job = make(new_job, {"request.timeout.ms": 4000})      # slices of a second
+    job.feed(4000, first=100)
+    start_until_commit(job.service, nth=2, delay_us=1000)
+    high = ends(job)["high"]
+    abort(job, 0)
+    job.service.signal(signal.SIGCONT)
+    wait_until(lambda: job.service.one("SELECT committed_offset FROM oncesink_output")[0] == high)
+    job.service.kill()
+    assert job.service.in_doubt()
+    refuse_to_run(job, LOST, f"up to offset {high - 1},")
+    follow(job.service, "replay")
+    finish(job, 4100)
+
+
+@pytest.mark.parametrize("settings", [{"output.provenance": "none"}, SHARED], ids=["no headers", "shared"])
+def test_a_loss_that_replay_cannot_mend_can_be_accepted(new_job, settings):
+    job = make(new_job, settings)
+    job.feed(50, first=100)
+    lose_commit(job)
+    job.service.stop()
+    assert job.service.run() == 77 and LOST in job.service.log(), job.service.log_tail()
+    assert "recover replay" not in job.service.log()
+    assert "accept-loss" in refused("replay", job.service.file, "--yes")
+    assert "up to offset 150:" in follow(job.service, "accept-loss").text
+    job.feed(10, first=150)
+    job.service.start()
+    job.service.await_log("batch 3 settled")
+
+
+@pytest.mark.parametrize("settings", [{}, SHARED], ids=["alone", "shared"])
+def test_nothing_is_sent_until_hanging_transactions_are_aborted(new_job, settings):
+    job = make(new_job, settings, partitions=2)
+    job.feed(50, first=100)
+    leave_hanging(job)
+    job.service.start()
+    job.service.await_log(HANGING)
+    job.service.await_log("waiting for the abort")
+    time.sleep(2)
+    assert job.tally_raw()["records"] == 150
+    abort_as_advised(job, 2)
+    job.await_relayed(150)
+    job.assert_exactly_once(150)
+
+
+def test_the_same_for_a_sql_pipeline_and_its_dead_letters(new_orders):
+    job = new_orders(**MODE, mode="transactional")
+    job.feed(10)
+    leave_hanging(job)
+    opened = job.topics("ends", topics=[job.output, job.error])
+    job.service.start("--until-end")
+    abort_as_advised(job, sum(each["high"] > 0 for topic in opened.values() for each in topic.values()))
+    assert job.service.wait() == 0 and f"--topic {job.error} " in job.service.log(), job.service.log_tail()
+    job.assert_complete(10)
+
+
+@in_full_size
+def test_the_job_stops_if_nobody_aborts_it(new_job):
+    job = make(new_job)
+    job.feed(50, first=100)
+    leave_hanging(job)
+    job.service.settings["producer.transaction.timeout.ms"] = 4000
+    refuse_to_run(job)
+    abort_as_advised(job, 1)
+    finish(job, 150)
+
+
+def test_without_headers_the_job_warns_and_goes_on(new_job):
+    job = make(new_job, {"output.provenance": "none"})
+    job.feed(50, first=100)
+    leave_hanging(job)
+    run_to_end(job)
+    assert UNSURE in job.service.log() and "between offsets 101 and 150" in job.service.log(), job.service.log_tail()
+
+
+def test_nobody_is_told_to_abort_a_hanging_transaction_that_the_group_has(new_job):
+    job = make(new_job)
+    job.feed(50, first=100)
+    leave_hanging(job)
+    source, = job.inputs
+    ledger, start, mode = job.topics("group_offsets", group=job.name)[source]["0"]["metadata"].split("/")[:3]
+    job.topics("alter_group", group=job.name, offsets={source: {0: 150}}, metadata=f"{ledger}/{start}/{mode}/2/1/1/50")
+    run_to_end(job)
+    assert COMMITTED in job.service.log() and not advised_aborts(job.service), job.service.log_tail()
+    assert job.service.one("SELECT committed_offset FROM oncesink_output")[0] == 151
+
+
+def test_deleted_records_and_the_open_transaction_of_another_producer_hold_nothing_up(new_job, topics):
+    job = make(new_job)
+    topics("delete_records", before={job.output: {0: 100}})
+    stranger = topics.begin("stranger", topics=[job.output], open=[job.output], rate=50)
+    try:
+        wait_until(lambda: ends(job)["high"] > 105)
+        job.feed(50, first=100)
+        assert job.service.run(failpoint="deliver-last-acked:kill") == -9, job.service.log_tail()
+        for _ in range(2):
+            run_to_end(job)
+            assert f"output '{job.output}'" not in job.service.log(), job.service.log_tail()
+    finally:
+        stranger.stop()
+        stranger.result()
