@@ -20,6 +20,7 @@
 #include "base/advice.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "kafka/record_headers.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -43,6 +44,37 @@ static const struct command_line_usage USAGE = {
 
 /* ---- what the outputs have ---- */
 
+static bool is_of_other_member(const struct survey *survey, const rd_kafka_message_t *message,
+                               struct provenance *record_out)
+{
+    return survey->config->group_share && record_headers_provenance(message, record_out) &&
+           strcmp(record_out->job, survey->job) == 0;
+}
+
+/* Other members may have gone on after the loss. So their records tell nothing of earlier batches. */
+static void gap_add_copied(struct replay_gap *gap, const struct provenance *record)
+{
+    struct replay_copied *copied =
+        gap->copied_count == 0 ? NULL : &gap->copied[gap->copied_count - 1];
+
+    if (copied == NULL || copied->batch != record->batch || record->offset < copied->until ||
+        strcmp(copied->incarnation, record->incarnation) != 0) {
+        gap->copied = mem_grow(gap->copied, gap->copied_count + 1, sizeof(*gap->copied));
+        copied = &gap->copied[gap->copied_count++];
+        *copied = (struct replay_copied){.batch = record->batch, .from = record->offset};
+        memcpy(copied->incarnation, record->incarnation, INCARNATION_SIZE);
+    }
+    copied->until = record->offset + 1;
+}
+
+static int compare_copied(const void *a, const void *b)
+{
+    const struct replay_copied *left = a;
+    const struct replay_copied *right = b;
+
+    return (left->from > right->from) - (left->from < right->from);
+}
+
 static bool on_left(void *arg, struct survey_partition *partition,
                     const rd_kafka_message_t *message, struct err *err)
 {
@@ -51,19 +83,27 @@ static bool on_left(void *arg, struct survey_partition *partition,
     size_t output = (size_t)(partition - survey->partitions[SIDE_OUTPUTS].items);
     const struct survey_partition *input;
     struct provenance record;
+    bool is_ours = survey_is_ours(survey, message, &record);
     struct replay_gap *gap;
     size_t index;
 
     (void)err;
-    if (!survey_is_ours(survey, message, &record) ||
+    if ((!is_ours && !is_of_other_member(survey, message, &record)) ||
         (input = survey_find(survey, SIDE_INPUTS, record.topic, record.partition)) == NULL) {
         return true;
     }
     index = (size_t)(input - survey->partitions[SIDE_INPUTS].items);
+    gap = replay_gap(replay, index, output);
+    if (!is_ours) {
+        /* If the input was created again, that record may be of the old topic. */
+        if (replay->beginnings[index].after_batch == 0) {
+            gap_add_copied(gap, &record);
+        }
+        return true;
+    }
     if (record.batch <= replay->beginnings[index].after_batch) {
         return true; /* of another topic that had this name */
     }
-    gap = replay_gap(replay, index, output);
     if (message->offset >= replay->losses.items[output].found_offset && survey->in_doubt &&
         record.batch == survey->batch.number) {
         gap->later = gap->later < 0 || record.offset < gap->later ? record.offset : gap->later;
@@ -137,6 +177,9 @@ static void judge_gap(struct replay *replay, size_t input_index, size_t output_i
     if (gap->from >= gap->until) {
         return;
     }
+    if (gap->copied_count > 0) {
+        qsort(gap->copied, gap->copied_count, sizeof(*gap->copied), compare_copied);
+    }
     if (gap->last < began && !output->is_other && !replay->losses.moved &&
         output->log[OFFSET_LOG_START] > 0) {
         why = "the output has lost its beginning, too, so nothing tells what is missing";
@@ -185,9 +228,10 @@ static bool find_gaps(struct replay *replay, struct err *err)
     bool ok = true;
 
     survey_keep(survey, SIDE_INPUTS, is_known, NULL);
-    replay->gaps = mem_array(inputs->count * outputs->count, sizeof(*replay->gaps));
+    replay->gap_count = inputs->count * outputs->count;
+    replay->gaps = mem_array(replay->gap_count, sizeof(*replay->gaps));
     replay->beginnings = mem_array(inputs->count, sizeof(*replay->beginnings));
-    for (size_t i = 0; i < inputs->count * outputs->count; i++) {
+    for (size_t i = 0; i < replay->gap_count; i++) {
         replay->gaps[i] = (struct replay_gap){.last = -1, .later = -1};
     }
     for (size_t i = 0; ok && i < inputs->count; i++) {
@@ -250,8 +294,19 @@ static bool send_gaps(struct replay *replay, struct replay_sender *sender, int64
            ledger_finish(survey->ledger, losses_accept(survey, &replay->losses, err), err);
 }
 
-static bool check_job(const struct survey *survey, struct err *err)
+static bool check_job(const struct replay *replay, struct err *err)
 {
+    const struct survey *survey = replay->survey;
+
+    for (size_t i = 0; i < survey->partitions[SIDE_OUTPUTS].count; i++) {
+        if (survey->config->group_share && replay->losses.items[i].is_aborted) {
+            return err_set(
+                err, ERR_DECISION, 0,
+                "the ledger of a shared job's process can't tell which records were aborted; "
+                "to go on without them: %s",
+                advice_command("accept-loss").text);
+        }
+    }
     if (survey->stages_batches) {
         return err_set(err, ERR_DECISION, 0,
                        "what a SQL pipeline has made can't be made again; to go on without the "
@@ -280,7 +335,7 @@ static bool replay_losses(struct replay *replay, struct replay_sender **sender_o
         survey->nothing = true;
         return true;
     }
-    if (!check_job(survey, err) || !replay_sender_open(replay, sender_out, err) ||
+    if (!check_job(replay, err) || !replay_sender_open(replay, sender_out, err) ||
         !survey_define(survey, &replay->definition, err) || !find_gaps(replay, err) ||
         (survey->line.yes && !send_gaps(replay, *sender_out, &sent, err))) {
         return false;
@@ -305,6 +360,9 @@ static bool run_replay(struct survey *survey, struct err *err)
 
     replay_sender_close(sender);
     free(replay.unsendable.text);
+    for (size_t i = 0; i < replay.gap_count; i++) {
+        free(replay.gaps[i].copied);
+    }
     free(replay.gaps);
     free(replay.beginnings);
     free(replay.losses.items);

@@ -5,12 +5,22 @@
 #include "ledger/ledger_edit.h"
 #include "recover/losses.h"
 
+/* Input offsets whose copies the output has from one batch of another member of a shared job. */
+struct replay_copied {
+    char incarnation[INCARNATION_SIZE];
+    int64_t batch;
+    int64_t from, until;
+};
+
 /* Records of one input partition that one lost output partition misses. */
 struct replay_gap {
     int64_t last; /* the highest input offset that the output still has, or has again; −1 = none */
     /* the lowest that the batch in doubt has written there since the loss; −1 = none */
     int64_t later;
-    int64_t from, until; /* to be sent again; not above `from` = nothing */
+    int64_t from, until;          /* to be sent again; not above `from` = nothing */
+    struct replay_copied *copied; /* … but not these; owned, sorted by `from` */
+    size_t copied_count;
+    size_t copied_passed; /* so many of them end before the record that is sent next */
 };
 
 struct replay {
@@ -19,8 +29,9 @@ struct replay {
     struct definition definition;        /* by today's settings */
     struct ledger_beginning *beginnings; /* of each input */
     struct replay_gap *gaps;             /* for each input, one for each output */
-    struct answer unsendable;            /* a sentence for each thing that can't be sent again */
-    int64_t left;                        /* input offsets to look through */
+    size_t gap_count;
+    struct answer unsendable; /* a sentence for each thing that can't be sent again */
+    int64_t left;             /* input offsets to look through */
 };
 
 /* The gap of the input with that index, in the output with that one. */

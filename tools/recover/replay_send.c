@@ -138,6 +138,16 @@ static void prepare(struct replay_sender *sender)
 
 /* ---- sending ---- */
 
+/* Offsets are asked for in rising order. */
+static bool gap_is_copied(struct replay_gap *gap, int64_t offset)
+{
+    while (gap->copied_passed < gap->copied_count &&
+           gap->copied[gap->copied_passed].until <= offset) {
+        gap->copied_passed++;
+    }
+    return gap->copied_passed < gap->copied_count && gap->copied[gap->copied_passed].from <= offset;
+}
+
 /* The record belongs to a gap of that output, and the job hasn't jumped over it. */
 static bool is_missing(const struct replay_sender *sender, size_t range, size_t output,
                        int64_t offset)
@@ -148,14 +158,14 @@ static bool is_missing(const struct replay_sender *sender, size_t range, size_t 
         survey_find(survey, SIDE_OUTPUTS, to->topic, to->partition);
     const struct survey_partition *input =
         &survey->partitions[SIDE_INPUTS].items[sender->inputs[range]];
-    const struct replay_gap *gap;
+    struct replay_gap *gap;
 
     if (lost == NULL) {
         return false;
     }
     gap = replay_gap(sender->replay, sender->inputs[range],
                      (size_t)(lost - survey->partitions[SIDE_OUTPUTS].items));
-    return offset >= gap->from && offset < gap->until &&
+    return offset >= gap->from && offset < gap->until && !gap_is_copied(gap, offset) &&
            ledger_skipped_pass(&survey->skipped, input->topic, input->partition, offset) == offset;
 }
 

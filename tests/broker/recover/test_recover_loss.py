@@ -81,6 +81,21 @@ def test_a_batch_in_doubt_is_finished_in_the_new_topic(new_job, topics, mode):
     assert_found(job, missing=300)
 
 
+def test_replay_sends_nothing_that_another_member_has_sent_again(new_members, topics):
+    """Both ledgers have passed the first 100 records."""
+    members = new_members(count=2, partitions=1, settings={"group.leave.on.stop": "true"})
+    for number in range(2):
+        members.feed(100, first=100 * number)
+        members.start(number)
+        members.await_committed(100 * (number + 1))
+        members.stop(number)
+    create_again(topics, *members.outputs, partitions=1)
+    assert "100 records were sent again" in recover("replay", members[0].file, "--yes").text
+    second = recover("replay", members[1].file, "--yes")
+    assert second.code == 0, second
+    members.assert_exactly_once(200)
+
+
 def test_records_that_somebody_deleted_are_no_loss(new_job, topics):
     job = make(new_job, "idempotent")
     job.feed(300)
