@@ -89,8 +89,9 @@ bool keeper_group_ready(struct recovery *recovery, struct err *err)
     struct delivery *delivery = recovery->delivery;
 
     if (is_ready(delivery)) {
-        return true;
+        return markers_check(recovery, err);
     }
+    markers_doubt(recovery);
     if (delivery->transaction != NULL && !transaction_is_open(delivery->transaction)) {
         log_notice("a request of the last transaction had no clean answer: replacing the producer, "
                    "so that a late copy of it can't act on the next");
@@ -100,7 +101,7 @@ bool keeper_group_ready(struct recovery *recovery, struct err *err)
 
         delivery_producer_end(delivery, false);
         if ((!fenced || judge_fenced(recovery, err)) && begin_anew(recovery, err)) {
-            break;
+            return markers_check(recovery, err);
         }
         if (recovery->topics->keeper == &KEEPER_GROUP &&
             reconfigure_can_do_without_last_id(recovery, err)) {
@@ -115,11 +116,6 @@ bool keeper_group_ready(struct recovery *recovery, struct err *err)
             return false;
         }
     }
-    if (!markers_check(recovery, err)) {
-        delivery_producer_end(delivery, false); /* it must send nothing */
-        return false;
-    }
-    return true;
 }
 
 static bool replace_and_resume(struct recovery *recovery, struct err *err)

@@ -31,6 +31,7 @@
 #include "core/ownership.h"
 #include "core/topics_outputs.h"
 #include "kafka/list_offsets.h"
+#include "parts/markers/markers.h"
 #include "parts/positions/positions.h"
 
 #include <assert.h>
@@ -377,7 +378,7 @@ const struct keeper KEEPER_LEDGER = {
     .check = ownership_check,
     .inherit = keeper_nothing, /* R0, the stored definition */
     .begin = write_first_mark,
-    .ready = keeper_nothing,
+    .ready = markers_check,
     .replace = replace_and_read_back,
     .idle = renew_mark,
 };

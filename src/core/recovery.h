@@ -29,7 +29,7 @@ struct recovery {
     bool is_told;
     bool was_member;      /* ownership.c: the ledger's last process shared the job */
     bool modes_checked;   /* shared_group.c: no partition has a mark of idempotent mode */
-    bool markers_checked; /* markers.c: this process has checked all outputs once */
+    bool markers_checked; /* markers.c: this process has had its first check */
 
     /* late_writes.c */
     int64_t late_writes_until_ms; /* job clock; 0 = nothing late can come any more */

@@ -80,8 +80,7 @@ def await_skipped(cluster, job):
     wait_until(lambda: f"{job.name}-out" in cluster.skipped_markers(), 180)
 
 
-@in_full_size
-@pytest.mark.parametrize("settings", [{}, SHARED], ids=["alone", "shared"])
+@pytest.mark.parametrize("settings", [{}, SHARED] if FULL else [{}])
 def test_a_skipped_abort_marker_duplicates_nothing(cluster, new_job, settings):
     job = make(new_job, {**PATIENT, **settings})
     job.feed(300)

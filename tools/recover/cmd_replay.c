@@ -51,7 +51,7 @@ static bool is_of_other_member(const struct survey *survey, const rd_kafka_messa
            strcmp(record_out->job, survey->job) == 0;
 }
 
-/* Other members may have gone on after the loss. So their records tell nothing of earlier batches. */
+/* The record may have come after the loss, so it tells nothing of earlier batches. */
 static void gap_add_copied(struct replay_gap *gap, const struct provenance *record)
 {
     struct replay_copied *copied =
@@ -81,6 +81,7 @@ static bool on_left(void *arg, struct survey_partition *partition,
     const struct replay *replay = arg;
     const struct survey *survey = replay->survey;
     size_t output = (size_t)(partition - survey->partitions[SIDE_OUTPUTS].items);
+    const struct ledger_loss *loss = &replay->losses.items[output];
     const struct survey_partition *input;
     struct provenance record;
     bool is_ours = survey_is_ours(survey, message, &record);
@@ -104,9 +105,11 @@ static bool on_left(void *arg, struct survey_partition *partition,
     if (record.batch <= replay->beginnings[index].after_batch) {
         return true; /* of another topic that had this name */
     }
-    if (message->offset >= replay->losses.items[output].found_offset && survey->in_doubt &&
+    if (message->offset >= loss->found_offset && survey->in_doubt &&
         record.batch == survey->batch.number) {
         gap->later = gap->later < 0 || record.offset < gap->later ? record.offset : gap->later;
+    } else if (message->offset >= loss->found_offset && loss->is_aborted) {
+        gap_add_copied(gap, &record);
     } else if (record.offset > gap->last) {
         gap->last = record.offset;
     }
@@ -198,6 +201,31 @@ static void judge_gap(struct replay *replay, size_t input_index, size_t output_i
     }
 }
 
+/* Aborted records are in no gap if they were second copies after a rewind, or in a batch that a
+ * member hasn't settled. */
+static void judge_aborted(struct replay *replay, size_t output_index)
+{
+    const struct survey *survey = replay->survey;
+    const struct survey_partition *output = &survey->partitions[SIDE_OUTPUTS].items[output_index];
+    bool has_gap = false;
+    bool is_behind = false;
+
+    for (size_t i = 0; i < survey->partitions[SIDE_INPUTS].count; i++) {
+        const struct survey_partition *input = &survey->partitions[SIDE_INPUTS].items[i];
+        const struct replay_gap *gap = replay_gap(replay, i, output_index);
+
+        has_gap |= gap->from < gap->until;
+        is_behind |= survey->config->group_share && input->mark.offset > gap->until &&
+                     survey_reaches(&replay->definition, input->topic, input->partition,
+                                    output->topic, output->partition);
+    }
+    if (!has_gap || is_behind) {
+        answer_add(&replay->unsendable,
+                   "%s[%d] may have aborted records that this ledger can't find in the inputs.",
+                   output->topic, (int)output->partition);
+    }
+}
+
 bool replay_missing(const struct replay *replay, size_t input, struct range *range_out)
 {
     *range_out = (struct range){.from = INT64_MAX};
@@ -260,6 +288,8 @@ static bool find_gaps(struct replay *replay, struct err *err)
                        "%s[%d] isn't an output.topic of the settings: nothing is sent there again. "
                        "The ledger has the records that were set aside (oncesink_set_aside).",
                        outputs->items[i].topic, (int)outputs->items[i].partition);
+        } else if (replay->losses.items[i].is_aborted) {
+            judge_aborted(replay, i);
         }
     }
     return true;
@@ -279,6 +309,25 @@ static bool store_losses(const struct replay *replay, struct err *err)
     return ledger_finish(ledger, ok, err);
 }
 
+/* The outputs' places move past what was sent, so that its loss would be noticed, too. But a
+ * batch in doubt must be read back from where the log was cut. */
+static bool pass_sent(const struct replay *replay, struct err *err)
+{
+    struct survey *survey = replay->survey;
+    const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
+
+    if (survey->in_doubt) {
+        return true;
+    }
+    if (!survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < outputs->count; i++) {
+        replay->losses.items[i].found_offset = outputs->items[i].log[OFFSET_LOG_END];
+    }
+    return true;
+}
+
 static bool send_gaps(struct replay *replay, struct replay_sender *sender, int64_t *sent_out,
                       struct err *err)
 {
@@ -290,23 +339,12 @@ static bool send_gaps(struct replay *replay, struct replay_sender *sender, int64
                        replay->unsendable.text);
     }
     return store_losses(replay, err) && replay_send(sender, sent_out, err) &&
-           ledger_begin(survey->ledger, err) &&
+           pass_sent(replay, err) && ledger_begin(survey->ledger, err) &&
            ledger_finish(survey->ledger, losses_accept(survey, &replay->losses, err), err);
 }
 
-static bool check_job(const struct replay *replay, struct err *err)
+static bool check_job(const struct survey *survey, struct err *err)
 {
-    const struct survey *survey = replay->survey;
-
-    for (size_t i = 0; i < survey->partitions[SIDE_OUTPUTS].count; i++) {
-        if (survey->config->group_share && replay->losses.items[i].is_aborted) {
-            return err_set(
-                err, ERR_DECISION, 0,
-                "the ledger of a shared job's process can't tell which records were aborted; "
-                "to go on without them: %s",
-                advice_command("accept-loss").text);
-        }
-    }
     if (survey->stages_batches) {
         return err_set(err, ERR_DECISION, 0,
                        "what a SQL pipeline has made can't be made again; to go on without the "
@@ -318,6 +356,27 @@ static bool check_job(const struct replay *replay, struct err *err)
                    "without headers (output.provenance) nothing tells which records an output has, "
                    "so none can be sent again; to go on without them: %s",
                    advice_command("accept-loss").text);
+}
+
+/* A member sends only what its own ledger has passed. */
+static void tell_of_others(struct survey *survey)
+{
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    char from[NUMBER_SIZE];
+    char last[NUMBER_SIZE];
+
+    for (size_t i = 0; survey->config->group_share && i < inputs->count; i++) {
+        const struct survey_partition *input = &inputs->items[i];
+
+        if (input->mark.offset > input->input->next_offset) {
+            answer_add(&survey->answer,
+                       "%s[%d] offsets %s to %s aren't sent by this call: only the ledger of "
+                       "another process has passed them. Repeat it with each ledger.",
+                       input->topic, (int)input->partition,
+                       text_number(input->input->next_offset, from),
+                       text_number(input->mark.offset - 1, last));
+        }
+    }
 }
 
 /* The producer comes first, also if nothing will be sent: it ends the transaction that a call
@@ -335,11 +394,12 @@ static bool replay_losses(struct replay *replay, struct replay_sender **sender_o
         survey->nothing = true;
         return true;
     }
-    if (!check_job(replay, err) || !replay_sender_open(replay, sender_out, err) ||
+    if (!check_job(survey, err) || !replay_sender_open(replay, sender_out, err) ||
         !survey_define(survey, &replay->definition, err) || !find_gaps(replay, err) ||
         (survey->line.yes && !send_gaps(replay, *sender_out, &sent, err))) {
         return false;
     }
+    tell_of_others(survey);
     if (survey->skipped.count > 0) {
         answer_add(&survey->answer, "Records that were skipped aren't sent; audit names them.");
     }

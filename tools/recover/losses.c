@@ -56,6 +56,32 @@ static const struct ledger_loss *find_stored(const struct stored_losses *stored,
     return NULL;
 }
 
+/* A new topic may have another number of partitions. Then lost records belong in partitions that
+ * had none, so those count as lost, too. */
+static void add_other_partitions(const struct survey_side *outputs, bool moved)
+{
+    const struct topic_info *done = NULL;
+
+    for (size_t i = 0; i < outputs->count; i++) {
+        const struct survey_partition *lost = &outputs->items[i];
+
+        if (!is_lost(NULL, lost) || !(moved || lost->is_other) || lost->is_error ||
+            lost->info == done) {
+            continue;
+        }
+        done = lost->info;
+        for (size_t o = 0; o < outputs->count; o++) {
+            struct survey_partition *other = &outputs->items[o];
+
+            if (other->info == lost->info && other->is_there && !is_lost(NULL, other)) {
+                other->is_other = lost->is_other;
+                other->from = 0;
+                other->until = 1;
+            }
+        }
+    }
+}
+
 static void losses_list(struct survey *survey, const struct stored_losses *stored,
                         struct losses *losses, const char *what_next)
 {
@@ -84,6 +110,9 @@ static void losses_list(struct survey *survey, const struct stored_losses *store
                                      .known_offset = partition->until,
                                      .found_offset = partition->from};
         snprintf(loss->topic, sizeof(loss->topic), "%s", partition->topic);
+        if (met == NULL && (partition->output == NULL || partition->output->next_offset == 0)) {
+            continue; /* the job had written nothing there */
+        }
         answer_add(&survey->answer,
                    "%s[%d] %s what the job had written there from offset %s to %s. %s", loss->topic,
                    (int)loss->partition, losses->moved ? "is on another cluster now, without" : how,
@@ -117,6 +146,7 @@ bool losses_find(struct survey *survey, struct losses *losses, const char *what_
                           find_stored(&stored, partition), err);
     }
     if (ok) {
+        add_other_partitions(outputs, losses->moved);
         losses_list(survey, &stored, losses, what_next);
     }
     free(stored.items);

@@ -5,7 +5,8 @@
 #include "ledger/ledger_edit.h"
 #include "recover/losses.h"
 
-/* Input offsets whose copies the output has from one batch of another member of a shared job. */
+/* Input offsets whose copies the output has from one batch: of another member of a shared job, or
+ * after aborted records. */
 struct replay_copied {
     char incarnation[INCARNATION_SIZE];
     int64_t batch;

@@ -165,8 +165,15 @@ static bool is_missing(const struct replay_sender *sender, size_t range, size_t 
     }
     gap = replay_gap(sender->replay, sender->inputs[range],
                      (size_t)(lost - survey->partitions[SIDE_OUTPUTS].items));
-    return offset >= gap->from && offset < gap->until && !gap_is_copied(gap, offset) &&
-           ledger_skipped_pass(&survey->skipped, input->topic, input->partition, offset) == offset;
+    if (offset < gap->from || offset >= gap->until || gap_is_copied(gap, offset) ||
+        ledger_skipped_pass(&survey->skipped, input->topic, input->partition, offset) != offset) {
+        return false;
+    }
+    /* With compaction a key's last record wins. So the newer ones must follow this one again. */
+    if (lost->info == NULL || !lost->info->configured || lost->info->compacted) {
+        gap->copied_count = 0;
+    }
+    return true;
 }
 
 /* Takes the message. */

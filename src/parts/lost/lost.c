@@ -3,7 +3,6 @@
 
 #include "base/advice.h"
 #include "base/log.h"
-#include "core/keeper.h"
 #include "core/topics_outputs.h"
 #include "parts/clusters/clusters.h"
 
@@ -63,7 +62,7 @@ static bool lost_tell(const struct topics *topics, const struct ledger_loss *los
     char now[64] = "was emptied";
 
     if (loss->is_aborted) {
-        can_replay &= !topics->keeper->shares_inputs && config->provenance == PROVENANCE_HEADERS;
+        can_replay &= config->provenance == PROVENANCE_HEADERS;
         cause =
             "brokers have skipped their commit marker, KAFKA-20734, or a person has aborted them";
         snprintf(now, sizeof(now), "the last of them are aborted");

@@ -41,11 +41,13 @@ struct marker_partition {
     int64_t log[OFFSET_LOG_END + 1]; /* by enum offset_kind */
     int64_t last;                    /* offset of our last unstable record; −1 = none */
     struct provenance provenance;    /* of that record */
+    int64_t unstable;                /* how many records were read from the last stable offset on */
     enum marker_state state;
 };
 
 struct markers {
     struct recovery *recovery;
+    bool is_idempotent; /* by now: only what transactions have committed before is checked */
     struct ledger_outputs rows;
     struct marker_partition *partitions;
     size_t count;
@@ -56,7 +58,22 @@ struct markers {
 
 /* ---- which partitions ---- */
 
-/* The check waits for leaders. So it leaves out what the job wouldn't wait for anyway. */
+static bool output_is_due(const struct topics *topics, const struct output *output)
+{
+    return !output->markers_checked && topics_has_output(topics, output);
+}
+
+static bool markers_are_due(const struct recovery *recovery)
+{
+    const struct topics *topics = recovery->topics;
+    bool are_due = !recovery->markers_checked;
+
+    for (size_t i = 0; !are_due && i < topics->outputs.count; i++) {
+        are_due = output_is_due(topics, &topics->outputs.items[i]);
+    }
+    return are_due;
+}
+
 static void markers_add(struct markers *markers, const struct ledger_output *row)
 {
     const struct topics *topics = markers->recovery->topics;
@@ -66,8 +83,15 @@ static void markers_add(struct markers *markers, const struct ledger_output *row
     if (info == NULL || row->partition >= info->partitions) {
         return;
     }
-    if (markers->recovery->markers_checked ? output < 0 || !topics->outputs.items[output].reached
-                                           : output < 0 && info->leaderless_since_ms != 0) {
+    if (output >= 0 && !output_is_due(topics, &topics->outputs.items[output])) {
+        return;
+    }
+    /* Dead-letter topics join the outputs in mid-batch. So the start checks them, but doesn't wait
+     * for their leaders. */
+    if (output < 0 && (markers->recovery->markers_checked || info->leaderless_since_ms != 0)) {
+        return;
+    }
+    if (markers->is_idempotent && row->committed_offset == 0) {
         return;
     }
     markers->partitions[markers->count++] = (struct marker_partition){
@@ -133,11 +157,12 @@ static bool markers_ask(struct markers *markers, enum offset_kind kind, struct e
     return ok;
 }
 
+/* Leaves it out if it can't be read from its beginning. */
 static void markers_add_span(struct markers *markers, size_t index, int64_t from, int64_t until)
 {
     const struct marker_partition *partition = &markers->partitions[index];
 
-    if (partition->may_read) {
+    if (partition->may_read && from >= partition->log[OFFSET_LOG_START]) {
         markers->span_partitions[markers->span_count] = index;
         markers->spans[markers->span_count++] = (struct output_span){
             .topic = partition->row.topic,
@@ -195,8 +220,7 @@ static bool markers_read_last(struct markers *markers, enum client_purpose purpo
         const struct marker_partition *partition = &markers->partitions[i];
         int64_t until = partition->row.committed_offset;
 
-        if (until > partition->log[OFFSET_LOG_START] &&
-            until <= partition->log[OFFSET_LAST_STABLE]) {
+        if (until <= partition->log[OFFSET_LAST_STABLE]) {
             markers_add_span(markers, i, until - 1, until);
         }
     }
@@ -206,10 +230,14 @@ static bool markers_read_last(struct markers *markers, enum client_purpose purpo
 /* ---- the open transaction ---- */
 
 /* A log that ends too early was cut (R8, an output that lost records). */
-static bool partition_is_open(const struct marker_partition *partition)
+static bool partition_is_open(const struct markers *markers, size_t index)
 {
+    const struct marker_partition *partition = &markers->partitions[index];
     int64_t end = partition->log[OFFSET_LOG_END];
 
+    if (markers->is_idempotent && partition->row.committed_offset < end) {
+        return false;
+    }
     return partition->log[OFFSET_LAST_STABLE] < end && partition->row.committed_offset <= end &&
            partition->state != MARKER_LOST;
 }
@@ -225,6 +253,7 @@ static bool on_unstable(void *arg, size_t span, const rd_kafka_message_t *messag
                            : FOUND_STRANGER;
 
     (void)err;
+    partition->unstable++;
     if (found != FOUND_STRANGER && found != FOUND_OTHER_LEDGER) {
         partition->last = message->offset;
         partition->provenance = provenance;
@@ -277,19 +306,30 @@ static bool judge_by_group(struct runtime *runtime, struct marker_partition *par
     return true;
 }
 
+static bool has_committed_unstable(const struct marker_partition *partition)
+{
+    return partition->log[OFFSET_LAST_STABLE] < partition->row.committed_offset;
+}
+
 static bool judge_open(struct recovery *recovery, struct marker_partition *partition,
                        struct err *err)
 {
     const struct topics *topics = recovery->topics;
-    int64_t last = partition->last >= 0 ? partition->last : partition->log[OFFSET_LOG_END] - 1;
+    int64_t end = partition->log[OFFSET_LOG_END];
+    int64_t last = partition->last >= 0 ? partition->last : end - 1;
 
     if (last < partition->row.committed_offset) {
         partition->state = MARKER_COMMITTED;
     } else if (partition->last < 0) {
-        bool is_foreign = partition->may_read &&
+        bool is_foreign = partition->unstable > 0 &&
                           topics_definition_in_force(topics)->provenance == PROVENANCE_HEADERS;
 
         partition->state = is_foreign ? MARKER_FINE : MARKER_UNSURE;
+    } else if (has_committed_unstable(partition) &&
+               partition->unstable < end - partition->log[OFFSET_LAST_STABLE]) {
+        /* A marker follows the committed records, and hasn't ended them. They may be of a former
+         * transactional.id, and then an abort would only destroy them. */
+        partition->state = MARKER_UNSURE;
     } else if (topics->keeper->shares_inputs) {
         return judge_by_group(recovery->runtime, partition, err);
     } else {
@@ -314,13 +354,13 @@ static bool markers_look(struct markers *markers, struct err *err)
     for (size_t i = 0; ok && i < markers->count; i++) {
         const int64_t *log = markers->partitions[i].log;
 
-        if (partition_is_open(&markers->partitions[i])) {
+        if (partition_is_open(markers, i)) {
             markers_add_span(markers, i, log[OFFSET_LAST_STABLE], log[OFFSET_LOG_END]);
         }
     }
     ok = ok && markers_read(markers, CLIENT_OUTPUT, on_unstable, err);
     for (size_t i = 0; ok && i < markers->count; i++) {
-        ok = !partition_is_open(&markers->partitions[i]) ||
+        ok = !partition_is_open(markers, i) ||
              judge_open(markers->recovery, &markers->partitions[i], err);
     }
     /* A topic was deleted or forbidden just now, say. The delivery knows what to do about that. */
@@ -333,7 +373,7 @@ static bool markers_look(struct markers *markers, struct err *err)
 
 /* ---- what follows ---- */
 
-static bool markers_store(void *arg, struct err *err)
+static bool markers_put(void *arg, struct err *err)
 {
     const struct markers *markers = arg;
     bool ok = true;
@@ -345,6 +385,16 @@ static bool markers_store(void *arg, struct err *err)
              ledger_output_put_committed(markers->recovery->runtime->ledger, &partition->row, err);
     }
     return ok;
+}
+
+static bool markers_store(struct markers *markers, struct err *err)
+{
+    for (size_t i = 0; i < markers->count; i++) {
+        if (markers->partitions[i].row.committed_offset != markers->partitions[i].stored_offset) {
+            return runtime_transaction(markers->recovery->runtime, markers_put, markers, err);
+        }
+    }
+    return true;
 }
 
 /* Stores every loss, so that one decision covers all. */
@@ -369,8 +419,13 @@ static bool refuse_hanging(const struct config *config, const struct marker_part
 
     err_set(err, ERR_DECISION, 0,
             "output '%s'[%" PRId32 "] has a hanging transaction of this job at offset %" PRId64
-            ", and the next commit would duplicate its records. To abort it: %s",
-            row->topic, row->partition, offset, command);
+            ", and the next commit would duplicate its records. %sA job that has stopped can start "
+            "after the abort. To abort it: %s",
+            row->topic, row->partition, offset,
+            has_committed_unstable(partition)
+                ? "Committed records hang with it: the job will report them as lost. "
+                : "",
+            command);
     free(command);
     return false;
 }
@@ -391,7 +446,8 @@ static struct marker_partition *markers_tell(const struct markers *markers)
             hanging = partition;
         } else if (partition->state == MARKER_COMMITTED) {
             log_warning("output '%s'[%" PRId32 "] lacks the marker of a committed transaction. "
-                        "Don't abort it: the job's next commit in this partition ends it",
+                        "Don't abort it: it ends when this process commits another record there, "
+                        "with the same transactional.id",
                         row->topic, row->partition);
         } else if (partition->state == MARKER_UNSURE) {
             log_warning("output '%s'[%" PRId32 "] has an open transaction. If this process has "
@@ -429,19 +485,32 @@ static bool await_end(struct runtime *runtime, const struct marker_partition *pa
     return true;
 }
 
+void markers_doubt(struct recovery *recovery)
+{
+    const struct outputs *outputs = &recovery->topics->outputs;
+
+    for (size_t i = 0; i < outputs->count; i++) {
+        outputs->items[i].markers_checked &= !outputs->items[i].reached;
+    }
+}
+
 bool markers_check(struct recovery *recovery, struct err *err)
 {
+    const struct topics *topics = recovery->topics;
     bool has_waited = true;
     bool ok = true;
 
+    if (!markers_are_due(recovery)) {
+        return true;
+    }
     /* An abort ends all that hangs, committed records too. So the check is repeated after it. */
     while (ok && has_waited) {
-        struct markers markers = {.recovery = recovery};
+        struct markers markers = {.recovery = recovery,
+                                  .is_idempotent = recovery->delivery->transaction == NULL};
         const struct marker_partition *hanging;
 
         ok = markers_choose(&markers, err) && markers_look(&markers, err) &&
-             runtime_transaction(recovery->runtime, markers_store, &markers, err) &&
-             markers_check_losses(&markers, err);
+             markers_store(&markers, err) && markers_check_losses(&markers, err);
         hanging = ok ? markers_tell(&markers) : NULL;
         has_waited = hanging != NULL;
         ok = ok && (!has_waited || await_end(recovery->runtime, hanging, err));
@@ -449,7 +518,13 @@ bool markers_check(struct recovery *recovery, struct err *err)
     }
     if (!ok) {
         err->topic[0] = '\0'; /* else the job would pause that topic, and go on unchecked */
+        return false;
     }
-    recovery->markers_checked |= ok;
-    return ok;
+    for (size_t i = 0; i < topics->outputs.count; i++) {
+        struct output *output = &topics->outputs.items[i];
+
+        output->markers_checked |= output_is_due(topics, output);
+    }
+    recovery->markers_checked = true;
+    return true;
 }

@@ -9,16 +9,21 @@
  *     abort     commit   duplicated    sends nothing, so this doesn't happen
  *     abort     abort    right         goes on
  *
- * Both wrong results need an abort, and a new producer follows each abort (T3, the abort). So only
- * a new producer checks. Main thread. */
+ * Both wrong results need an abort, and a new producer follows each abort (T3, the abort). So an
+ * output is checked before a process first writes there, and again after an abort.
+ *
+ * Main thread. */
 #ifndef MARKERS_H
 #define MARKERS_H
 
 #include "core/recovery.h"
 
-/* Our new producer has fenced the earlier ones, and has sent no record yet. The batch under way
- * knows what of it is committed. Checks all outputs the first time, and later those of the last
- * batch. Waits for their leaders.
+/* A transaction may have been aborted: the outputs of the last batch must be checked again. */
+void markers_doubt(struct recovery *recovery);
+
+/* Checks the outputs that aren't checked yet, and waits for their leaders. Earlier producers must
+ * be fenced, and the batch under way must know what of it is committed. An idempotent job only
+ * looks for losses of its time as a transactional one.
  *
  * ERR_DECISION: committed records are aborted, and the ledger has that loss; or an aborted
  * transaction still hangs after transaction.timeout.ms. The error is about no single topic. */

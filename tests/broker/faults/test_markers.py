@@ -88,9 +88,71 @@ def test_the_same_for_a_slice_of_the_batch_in_doubt(new_job):
     finish(job, 4100)
 
 
-@pytest.mark.parametrize("settings", [{"output.provenance": "none"}, SHARED], ids=["no headers", "shared"])
-def test_a_loss_that_replay_cannot_mend_can_be_accepted(new_job, settings):
-    job = make(new_job, settings)
+def test_a_sql_pipeline_finds_the_loss_before_it_writes_to_that_output(new_orders):
+    job = new_orders(**MODE, mode="transactional")
+    job.feed(60)
+    lose_commit(job, "--until-end")
+    assert job.service.wait() == 0
+    before = ends(job)["high"]
+    job.feed(60, first=60)
+    refuse_to_run(job, LOST)
+    assert ends(job)["high"] <= before + 1      # the commit's marker
+    follow(job.service, "accept-loss")
+    run_to_end(job)
+    assert job.settled() == 120
+
+
+def test_idempotent_mode_finds_it_too_and_replay_fills_a_hole(new_job, topics):
+    """At first another producer's transaction hides the loss."""
+    job = make(new_job)
+    job.feed(50, first=100)
+    other = new_job()
+    stranger = topics.begin("stranger", topics=list(other.outputs), open=[job.output], rate=50)
+    try:
+        wait_until(lambda: any(other.output_ends().values()))
+        first = ends(job)["high"]
+        start_until_commit(job.service, "--until-end")
+        kafka_transactions(f"--bootstrap-server {topics.bootstrap} abort --topic {job.output} --partition 0 "
+                           f"--start-offset {first}")
+        job.service.signal(signal.SIGCONT)
+        assert job.service.wait() == 0
+        job.service.settings["delivery.mode"] = "idempotent"
+        job.feed(10, first=150)
+        run_to_end(job)
+    finally:
+        stranger.stop()
+        stranger.result()
+    wait_until(lambda: ends(job)["stable"] > first)
+    refuse_to_run(job, LOST)
+    assert "50 records were sent again" in follow(job.service, "replay").text
+    found = job.check()
+    assert (found["out"], found["missing"], found["doubled"]) == (160, 0, 0), found
+
+
+@pytest.mark.parametrize("policy, sent", [("delete", 50), ("compact", 60)])
+def test_a_member_finds_its_loss_after_another_has_gone_on(new_members, policy, sent):
+    """A compacted output must get the other's 10 newer records again."""
+    job = new_members(count=2, partitions=1, settings={"group.leave.on.stop": "true"},
+                      configs={"out": {"cleanup.policy": policy}})
+    job.output, = job.outputs
+    job.feed(50, style="plain")
+    lose_commit(job)
+    job.stop(0)
+    job.feed(10, first=50, style="plain")
+    job.start(1)
+    job.await_committed(10)
+    job.stop(1)
+    assert job.service.run() == 77 and LOST in job.service.log(), job.service.log_tail()
+    assert "can't find in the inputs" in refused("replay", job.service.file, "--yes")
+    with contextlib.closing(sqlite3.connect(job.service.ledger)) as ledger, ledger:     # as a takeover does
+        ledger.execute("UPDATE oncesink_input SET next_offset = 60")
+    assert f"\n{sent} records were sent again" in recover("replay", job.service.file, "--yes").text
+    found = job.check()
+    assert (found["missing"], found["doubled"]) == (0, sent - 50), found
+
+
+def test_a_loss_that_replay_cannot_mend_can_be_accepted(new_job):
+    job = make(new_job, {"output.provenance": "none"})
     job.feed(50, first=100)
     lose_commit(job)
     job.service.stop()
@@ -158,6 +220,20 @@ def test_nobody_is_told_to_abort_a_hanging_transaction_that_the_group_has(new_jo
     run_to_end(job)
     assert COMMITTED in job.service.log() and not advised_aborts(job.service), job.service.log_tail()
     assert job.service.one("SELECT committed_offset FROM oncesink_output")[0] == 151
+    job.feed(20, first=150)     # the new id's abort marker doesn't end it
+    assert job.service.run(failpoint="deliver-last-acked:kill") == -9, job.service.log_tail()
+    run_to_end(job)
+    assert not advised_aborts(job.service), job.service.log_tail()
+
+
+def test_a_partition_that_cannot_be_read_hides_no_other(new_job, topics):
+    job = make(new_job, partitions=2)
+    job.feed(50, first=100)
+    leave_hanging(job)
+    topics("delete_records", before={job.output: {0: 60}})
+    job.service.start()
+    job.service.await_log(r"\[1\] " + HANGING, 30)
+    assert "aren't checked" not in job.service.log(), job.service.log_tail()
 
 
 def test_deleted_records_and_the_open_transaction_of_another_producer_hold_nothing_up(new_job, topics):

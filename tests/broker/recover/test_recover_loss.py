@@ -81,6 +81,17 @@ def test_a_batch_in_doubt_is_finished_in_the_new_topic(new_job, topics, mode):
     assert_found(job, missing=300)
 
 
+def test_replay_fills_a_new_topic_with_more_partitions_and_the_next_one_too(new_job, topics):
+    job = make(new_job, "idempotent", partitioner="key")
+    job.feed(300)
+    run_to_end(job)
+    for partitions in (3, 5):
+        create_again(topics, *job.outputs, partitions=partitions)
+        refuse_to_run(job, "has lost records")
+        assert "300 records were sent again" in follow(job.service, "replay").text
+    finish(job, 300)
+
+
 def test_replay_sends_nothing_that_another_member_has_sent_again(new_members, topics):
     """Both ledgers have passed the first 100 records."""
     members = new_members(count=2, partitions=1, settings={"group.leave.on.stop": "true"})
@@ -90,7 +101,8 @@ def test_replay_sends_nothing_that_another_member_has_sent_again(new_members, to
         members.await_committed(100 * (number + 1))
         members.stop(number)
     create_again(topics, *members.outputs, partitions=1)
-    assert "100 records were sent again" in recover("replay", members[0].file, "--yes").text
+    first = recover("replay", members[0].file, "--yes")
+    assert "100 records were sent again" in first.text and "offsets 100 to 199 aren't sent" in first.text, first
     second = recover("replay", members[1].file, "--yes")
     assert second.code == 0, second
     members.assert_exactly_once(200)
