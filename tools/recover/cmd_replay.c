@@ -65,6 +65,17 @@ static void gap_add_copied(struct replay_gap *gap, const struct provenance *reco
         memcpy(copied->incarnation, record->incarnation, INCARNATION_SIZE);
     }
     copied->until = record->offset + 1;
+    if (gap->copied_until < copied->until) {
+        gap->copied_until = copied->until;
+    }
+}
+
+/* An interrupted call has sent this offset after newer ones, so those are missing again. */
+static void gap_drop_newer(struct replay_gap *gap, int64_t offset)
+{
+    while (gap->copied_count > 0 && gap->copied[gap->copied_count - 1].until > offset) {
+        gap->copied_count--;
+    }
 }
 
 static int compare_copied(const void *a, const void *b)
@@ -95,6 +106,9 @@ static bool on_left(void *arg, struct survey_partition *partition,
     }
     index = (size_t)(input - survey->partitions[SIDE_INPUTS].items);
     gap = replay_gap(replay, index, output);
+    if (replay_is_compacted(partition)) {
+        gap_drop_newer(gap, record.offset);
+    }
     if (!is_ours) {
         /* If the input was created again, that record may be of the old topic. */
         if (replay->beginnings[index].after_batch == 0) {
@@ -177,11 +191,22 @@ static void judge_gap(struct replay *replay, size_t input_index, size_t output_i
     gap->from = ledger_skipped_pass(&survey->skipped, input->topic, input->partition,
                                     gap->last >= began ? gap->last + 1 : began);
     gap->until = gap->later >= 0 ? gap->later : delivered_until(survey, input, output);
+    if (replay_is_compacted(output) && survey->config->group_share &&
+        gap->until < gap->copied_until) {
+        gap->until = gap->copied_until;
+    }
     if (gap->from >= gap->until) {
         return;
     }
     if (gap->copied_count > 0) {
         qsort(gap->copied, gap->copied_count, sizeof(*gap->copied), compare_copied);
+        if (output->info == NULL || !output->info->configured) {
+            answer_add(
+                &replay->survey->answer,
+                "%s[%d] has newer records, which aren't sent again. If it is compacted, "
+                "older values will win: the job's user needs the ACL DescribeConfigs to see that.",
+                output->topic, (int)output->partition);
+        }
     }
     if (gap->last < began && !output->is_other && !replay->losses.moved &&
         output->log[OFFSET_LOG_START] > 0) {
@@ -304,7 +329,8 @@ static bool store_losses(const struct replay *replay, struct err *err)
     bool ok = ledger_begin(ledger, err);
 
     for (size_t i = 0; ok && i < replay->survey->partitions[SIDE_OUTPUTS].count; i++) {
-        ok = ledger_loss_put(ledger, &replay->losses.items[i], survey_wall_ms(), err);
+        ok = !losses_had_records(&replay->survey->partitions[SIDE_OUTPUTS].items[i]) ||
+             ledger_loss_put(ledger, &replay->losses.items[i], survey_wall_ms(), err);
     }
     return ledger_finish(ledger, ok, err);
 }

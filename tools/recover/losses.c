@@ -110,8 +110,8 @@ static void losses_list(struct survey *survey, const struct stored_losses *store
                                      .known_offset = partition->until,
                                      .found_offset = partition->from};
         snprintf(loss->topic, sizeof(loss->topic), "%s", partition->topic);
-        if (met == NULL && (partition->output == NULL || partition->output->next_offset == 0)) {
-            continue; /* the job had written nothing there */
+        if (met == NULL && !losses_had_records(partition)) {
+            continue;
         }
         answer_add(&survey->answer,
                    "%s[%d] %s what the job had written there from offset %s to %s. %s", loss->topic,

@@ -23,4 +23,10 @@ MUST_CHECK bool losses_find(struct survey *survey, struct losses *losses, const 
 MUST_CHECK bool losses_accept(const struct survey *survey, const struct losses *losses,
                               struct err *err);
 
+/* False: by its place the partition had no record. It may count as lost because its topic does. */
+static inline bool losses_had_records(const struct survey_partition *partition)
+{
+    return partition->output != NULL && partition->output->next_offset > 0;
+}
+
 #endif

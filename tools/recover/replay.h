@@ -21,6 +21,7 @@ struct replay_gap {
     int64_t from, until;          /* to be sent again; not above `from` = nothing */
     struct replay_copied *copied; /* … but not these; owned, sorted by `from` */
     size_t copied_count;
+    int64_t copied_until; /* the highest `until` that one of them has had */
     size_t copied_passed; /* so many of them end before the record that is sent next */
 };
 
@@ -40,6 +41,12 @@ static inline struct replay_gap *replay_gap(const struct replay *replay, size_t 
                                             size_t output)
 {
     return &replay->gaps[input * replay->survey->partitions[SIDE_OUTPUTS].count + output];
+}
+
+/* With compaction a key's last record wins. So newer records must follow a missing one again. */
+static inline bool replay_is_compacted(const struct survey_partition *output)
+{
+    return output->info != NULL && output->info->compacted;
 }
 
 /* The offsets that the outputs together miss of the input; false: none. */

@@ -169,8 +169,7 @@ static bool is_missing(const struct replay_sender *sender, size_t range, size_t 
         ledger_skipped_pass(&survey->skipped, input->topic, input->partition, offset) != offset) {
         return false;
     }
-    /* With compaction a key's last record wins. So the newer ones must follow this one again. */
-    if (lost->info == NULL || !lost->info->configured || lost->info->compacted) {
+    if (replay_is_compacted(lost)) {
         gap->copied_count = 0;
     }
     return true;

@@ -129,26 +129,26 @@ def test_idempotent_mode_finds_it_too_and_replay_fills_a_hole(new_job, topics):
     assert (found["out"], found["missing"], found["doubled"]) == (160, 0, 0), found
 
 
-@pytest.mark.parametrize("policy, sent", [("delete", 50), ("compact", 60)])
-def test_a_member_finds_its_loss_after_another_has_gone_on(new_members, policy, sent):
-    """A compacted output must get the other's 10 newer records again."""
+@pytest.mark.parametrize("policy, again", [("delete", 0), ("compact", 3000)])
+def test_a_member_finds_its_loss_after_another_has_gone_on(new_members, policy, again):
+    """A compacted output must get the other's newer records again, also if replay is killed before them."""
     job = new_members(count=2, partitions=1, settings={"group.leave.on.stop": "true"},
                       configs={"out": {"cleanup.policy": policy}})
     job.output, = job.outputs
-    job.feed(50, style="plain")
+    job.feed(10_000, style="plain")
     lose_commit(job)
     job.stop(0)
-    job.feed(10, first=50, style="plain")
+    job.feed(3000, first=10_000, style="plain")
     job.start(1)
-    job.await_committed(10)
+    job.await_committed(3000)
     job.stop(1)
     assert job.service.run() == 77 and LOST in job.service.log(), job.service.log_tail()
-    assert "can't find in the inputs" in refused("replay", job.service.file, "--yes")
-    with contextlib.closing(sqlite3.connect(job.service.ledger)) as ledger, ledger:     # as a takeover does
-        ledger.execute("UPDATE oncesink_input SET next_offset = 60")
-    assert f"\n{sent} records were sent again" in recover("replay", job.service.file, "--yes").text
+    if policy == "delete":      # the newer ones may as well be of a batch that this ledger hasn't settled
+        assert "can't find in the inputs" in refused("replay", job.service.file, "--yes")
+    for failpoint, code in (("transaction-after-commit:kill", -9), (None, 0)):
+        assert recover("replay", job.service.file, "--yes", "--accept-loss", failpoint=failpoint).code == code
     found = job.check()
-    assert (found["missing"], found["doubled"]) == (0, sent - 50), found
+    assert (found["missing"], found["doubled"]) == (0, again), found
 
 
 def test_a_loss_that_replay_cannot_mend_can_be_accepted(new_job):
