@@ -22,7 +22,7 @@
 #include "core/keeper.h"
 #include "core/ownership.h"
 #include "core/resume.h"
-#include "core/topics.h"
+#include "core/topics_outputs.h"
 #include "parts/acls/acls.h"
 #include "parts/markers/markers.h"
 #include "parts/members/members.h"
@@ -89,7 +89,7 @@ bool keeper_group_ready(struct recovery *recovery, struct err *err)
     struct delivery *delivery = recovery->delivery;
 
     if (is_ready(delivery)) {
-        return markers_check(recovery, err);
+        return topics_outputs_are_checked(recovery->topics) || markers_check(recovery, err);
     }
     markers_doubt(recovery);
     if (delivery->transaction != NULL && !transaction_is_open(delivery->transaction)) {

@@ -368,6 +368,12 @@ static bool renew_mark(struct recovery *recovery, struct err *err)
     return true;
 }
 
+/* The job may have been transactional so far (T10, the skipped marker). */
+static bool check_markers(struct recovery *recovery, struct err *err)
+{
+    return topics_outputs_are_checked(recovery->topics) || markers_check(recovery, err);
+}
+
 const struct keeper KEEPER_LEDGER = {
     .mode = "idempotent",
     .asks = "the outputs back",
@@ -378,7 +384,7 @@ const struct keeper KEEPER_LEDGER = {
     .check = ownership_check,
     .inherit = keeper_nothing, /* R0, the stored definition */
     .begin = write_first_mark,
-    .ready = markers_check,
+    .ready = check_markers,
     .replace = replace_and_read_back,
     .idle = renew_mark,
 };

@@ -48,6 +48,7 @@ struct topics {
     int64_t searched_ms;        /* job clock: when patterns last looked for topics; 0 = do it now */
     int64_t leaderless_told_ms; /* the last leaderless_since_ms that got a warning */
     bool access_judged;
+    bool markers_checked;         /* parts/markers has had its first check */
     bool needs_all;               /* --until-end: no input is left out */
     struct definition definition; /* of the next plan */
     struct strlist left_out;      /* inputs, as the log has said */

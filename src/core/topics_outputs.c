@@ -180,6 +180,21 @@ bool topics_outputs_check_ids(const struct topics *topics, struct err *err)
     return true;
 }
 
+bool topics_outputs_needs_check(const struct topics *topics, const struct output *output)
+{
+    return !output->markers_checked && topics_has_output(topics, output);
+}
+
+bool topics_outputs_are_checked(const struct topics *topics)
+{
+    bool are_checked = topics->markers_checked;
+
+    for (size_t i = 0; are_checked && i < topics->outputs.count; i++) {
+        are_checked = !topics_outputs_needs_check(topics, &topics->outputs.items[i]);
+    }
+    return are_checked;
+}
+
 void topics_outputs_warn_of_leaders(struct topics *topics)
 {
     if (topics->keeper->marks_later) {

@@ -38,6 +38,10 @@ MUST_CHECK bool topics_outputs_check_losses(const struct topics *topics, struct 
 /* Before a plan: the same error if an output topic was deleted and created again. */
 MUST_CHECK bool topics_outputs_check_ids(const struct topics *topics, struct err *err);
 
+/* T10, the skipped marker: markers_check has something to do for this output; or for none. */
+bool topics_outputs_needs_check(const struct topics *topics, const struct output *output);
+bool topics_outputs_are_checked(const struct topics *topics);
+
 /* Transactional mode: warns when the metadata newly show outputs without a leader, and names at
  * least one. Some brokers then leave out the marker that ends a transaction (protocol/README.md,
  * What they rely on). Asks nobody. */

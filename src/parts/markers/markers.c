@@ -15,6 +15,7 @@
 #include "base/mem.h"
 #include "config/config_tools.h"
 #include "core/keeper.h"
+#include "core/topics_outputs.h"
 #include "kafka/record_headers.h"
 #include "parts/lost/lost.h"
 
@@ -58,22 +59,6 @@ struct markers {
 
 /* ---- which partitions ---- */
 
-static bool output_is_due(const struct topics *topics, const struct output *output)
-{
-    return !output->markers_checked && topics_has_output(topics, output);
-}
-
-static bool markers_are_due(const struct recovery *recovery)
-{
-    const struct topics *topics = recovery->topics;
-    bool are_due = !recovery->markers_checked;
-
-    for (size_t i = 0; !are_due && i < topics->outputs.count; i++) {
-        are_due = output_is_due(topics, &topics->outputs.items[i]);
-    }
-    return are_due;
-}
-
 static void markers_add(struct markers *markers, const struct ledger_output *row)
 {
     const struct topics *topics = markers->recovery->topics;
@@ -83,12 +68,12 @@ static void markers_add(struct markers *markers, const struct ledger_output *row
     if (info == NULL || row->partition >= info->partitions) {
         return;
     }
-    if (output >= 0 && !output_is_due(topics, &topics->outputs.items[output])) {
+    if (output >= 0 && !topics_outputs_needs_check(topics, &topics->outputs.items[output])) {
         return;
     }
     /* Dead-letter topics join the outputs in mid-batch. So the start checks them, but doesn't wait
      * for their leaders. */
-    if (output < 0 && (markers->recovery->markers_checked || info->leaderless_since_ms != 0)) {
+    if (output < 0 && (topics->markers_checked || info->leaderless_since_ms != 0)) {
         return;
     }
     if (markers->is_idempotent && row->committed_offset == 0) {
@@ -500,9 +485,6 @@ bool markers_check(struct recovery *recovery, struct err *err)
     bool has_waited = true;
     bool ok = true;
 
-    if (!markers_are_due(recovery)) {
-        return true;
-    }
     /* An abort ends all that hangs, committed records too. So the check is repeated after it. */
     while (ok && has_waited) {
         struct markers markers = {.recovery = recovery,
@@ -523,8 +505,8 @@ bool markers_check(struct recovery *recovery, struct err *err)
     for (size_t i = 0; i < topics->outputs.count; i++) {
         struct output *output = &topics->outputs.items[i];
 
-        output->markers_checked |= output_is_due(topics, output);
+        output->markers_checked |= topics_outputs_needs_check(topics, output);
     }
-    recovery->markers_checked = true;
+    recovery->topics->markers_checked = true;
     return true;
 }
