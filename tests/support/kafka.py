@@ -28,6 +28,7 @@ import time
 
 VERSION = "4.3.1"
 STOP_S_MAX = 30
+CLAIMS_MAX = 100
 PORTS = 10_240, 32_768
 
 # For JVMs that live for seconds or minutes: one that compiles more works more.
@@ -104,22 +105,28 @@ def die_with_parent():
     ctypes.CDLL(None).prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
+_claims = []    # sockets with the names of the ports that this process has chosen last
+
+
 def free_ports(count):
     """Below those that the kernel gives to outgoing connections: such a one could take the port before
-    its broker does, or while it is away."""
-    sockets = []
-    try:
-        while len(sockets) < count:
-            one = socket.socket()
-            try:
-                one.bind(("127.0.0.1", random.randrange(*PORTS)))
-                sockets.append(one)
-            except OSError:
-                one.close()
-        return [one.getsockname()[1] for one in sockets]
-    finally:
-        for one in sockets:
-            one.close()
+    its broker does, or while it is away. A claim keeps the other processes of the tests from it."""
+    ports = []
+    while len(ports) < count:
+        port = random.randrange(*PORTS)
+        claim = socket.socket(socket.AF_UNIX)
+        try:
+            claim.bind(f"\0oncesink-test-port-{port}")
+            with socket.socket() as probe:
+                probe.bind(("127.0.0.1", port))
+        except OSError:
+            claim.close()
+            continue
+        ports.append(port)
+        _claims.append(claim)
+        if len(_claims) > CLAIMS_MAX:
+            _claims.pop(0).close()
+    return ports
 
 
 class Kafka:
