@@ -20,13 +20,16 @@ record Provenance(String job, String ledger, String incarnation, long batch, Str
             return null;
         }
         String text = new String(bytes, StandardCharsets.UTF_8);
-        String[] part = ELSEWHERE.matcher(text).replaceFirst("1$1").split("/", -1);
+        if (text.startsWith("3")) {
+            text = ELSEWHERE.matcher(text).replaceFirst("1$1");
+        }
+        String[] part = text.split("/", -1);
         if (part.length != 9 || !part[0].equals("1") || !hex(part[1], 8) || !hex(part[2], 12)
             || !hex(part[3], 8) || part[5].isEmpty()) {
             return null;
         }
         for (int i : new int[] {4, 6, 7, 8}) {
-            if (!part[i].matches("0|[1-9][0-9]{0,17}")) {
+            if (!decimal(part[i])) {
                 return null;
             }
         }
@@ -50,12 +53,21 @@ record Provenance(String job, String ledger, String incarnation, long batch, Str
             Integer.toString(partition), Long.toString(offset), Long.toString(index));
     }
 
-    private static boolean hex(String word, int digits) {
-        if (word.length() != digits) {
-            return false;
-        }
-        for (int i = 0; i < digits; i++) {
-            if ("0123456789abcdef".indexOf(word.charAt(i)) < 0) {
+    // Without regular expressions: these run for each record that a test reads.
+
+    private static boolean decimal(String word) {
+        return word.equals("0")
+            || !word.isEmpty() && word.length() <= 18 && word.charAt(0) != '0' && digits(word, false);
+    }
+
+    private static boolean hex(String word, int length) {
+        return word.length() == length && digits(word, true);
+    }
+
+    private static boolean digits(String word, boolean hex) {
+        for (int i = 0; i < word.length(); i++) {
+            char digit = word.charAt(i);
+            if (!(digit >= '0' && digit <= '9' || hex && digit >= 'a' && digit <= 'f')) {
                 return false;
             }
         }

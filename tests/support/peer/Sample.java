@@ -1,6 +1,7 @@
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.SplittableRandom;
 import org.apache.kafka.clients.producer.ProducerRecord;
@@ -77,7 +78,7 @@ final class Sample {
         } else {
             random.nextBytes(value);
         }
-        byte[] digits = text(String.format("%016x", number));
+        byte[] digits = text(HexFormat.of().toHexDigits(number));
         System.arraycopy(digits, 0, value, 0, digits.length);
         return value;
     }
