@@ -109,7 +109,7 @@ def restart_s(job):
     if job.isolation == "read_uncommitted":
         time.sleep(LAND_S)              # far less than the settle wait: these are the dead process' own
         before = job.tally()["records"]
-    while job.tally()["records"] <= before:
+    while job.tally(first=True)["records"] <= before:
         assert job.service.running() and time.monotonic() < job.service.began + 60, job.service.log_tail()
     return time.monotonic() - job.service.began
 

@@ -1,6 +1,7 @@
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.time.Duration;
 import org.apache.kafka.clients.admin.Admin;
@@ -43,11 +44,17 @@ final class Reading {
     /** Reads an assigned consumer on to the offsets of `to`, or some way beyond: all is handed on. */
     static void drain(KafkaConsumer<byte[], byte[]> consumer, Map<TopicPartition, Long> to,
         Consumer<ConsumerRecord<byte[], byte[]>> handler) {
+        drain(consumer, to, handler, () -> false);
+    }
+
+    /** The same, but only until there is enough. */
+    static void drain(KafkaConsumer<byte[], byte[]> consumer, Map<TopicPartition, Long> to,
+        Consumer<ConsumerRecord<byte[], byte[]>> handler, BooleanSupplier enough) {
         Map<TopicPartition, Long> open = new HashMap<>(to);
         open.entrySet().removeIf(entry -> consumer.position(entry.getKey()) >= entry.getValue());
         consumer.resume(open.keySet());
         long moved = System.nanoTime();
-        while (!open.isEmpty()) {
+        while (!open.isEmpty() && !enough.getAsBoolean()) {
             var records = consumer.poll(Duration.ofMillis(100));
             records.forEach(handler);
             var done = open.entrySet().stream()

@@ -16,7 +16,7 @@ import org.apache.kafka.common.TopicPartition;
  * reader of "isolation" (default read_uncommitted) sees them now. A tally goes on reading where it stopped the last time,
  * so asking again is cheap; only batches that changed since the last answer are in it, with
  * "all": true every one. With "any": true the first time, records without our header count too, of no batch.
- * {"close": true} ends it.
+ * With "first": true it answers as soon as a poll has brought a record. {"close": true} ends it.
  */
 final class Tally {
     private static final Map<String, Tally> OPEN = new ConcurrentHashMap<>();
@@ -47,12 +47,12 @@ final class Tally {
             call.text("isolation", "read_uncommitted"), call.flag("any", false)));
         synchronized (tally) {
             tally.readOn(Clients.admin(call.bootstrap()),
-                Topics.texts(call.request().get("topics")));
+                Topics.texts(call.request().get("topics")), call.flag("first", false));
             return tally.answer(call.flag("all", false));
         }
     }
 
-    private void readOn(Admin admin, List<String> topics) throws Exception {
+    private void readOn(Admin admin, List<String> topics, boolean first) throws Exception {
         List<TopicPartition> partitions = Topics.partitionsOf(admin, topics);
         Map<TopicPartition, Long> high =
             Topics.listed(admin, partitions, OffsetSpec.latest(), committed);
@@ -64,7 +64,8 @@ final class Tally {
             partitions.forEach(
                 partition -> consumer.seek(partition, known.getOrDefault(partition, 0L)));
         }
-        Reading.drain(consumer, high, this::add);
+        long before = records;
+        Reading.drain(consumer, high, this::add, () -> first && records > before);
     }
 
     private void add(ConsumerRecord<byte[], byte[]> record) {
