@@ -7,7 +7,7 @@ import time
 import pytest
 
 from cluster import Cluster
-from service import SLOWNESS, program
+from service import SLOWNESS, program, wait_until
 
 TOPIC = "stands-still"
 BEFORE, AFTER = 10, 5
@@ -32,7 +32,7 @@ def told(cluster):
 def test_a_leader_has_more_than_consumers_can_read_while_a_follower_stands_still(cluster, peer):
     topics = peer.at(cluster.bootstrap)
     topics("create_topics", topics={TOPIC: {"partitions": 1}})
-    assert told(cluster) == (0, "all")
+    wait_until(lambda: told(cluster) == (0, "all"))     # a leader that isn't ready yet counts as "hidden"
     topics("feed", topics={TOPIC: [0]}, count=BEFORE)
     assert told(cluster) == (BEFORE, "all")
 
