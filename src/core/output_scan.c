@@ -344,8 +344,8 @@ static bool is_one_source(const struct output_scan *scan, size_t span)
     const struct batch *batch = &scan->recovery->active->plan;
 
     return !scan->seen[span].has_others && scan->seen[span].last == scan->spans[span].until - 1 &&
-           (batch->is_staged ||
-            topics_outputs_keep_apart(topics, &batch->definition, scan->spans[span].topic));
+           (batch->is_staged || topics_outputs_keep_apart(&topics->metadata, &batch->definition,
+                                                          scan->spans[span].topic));
 }
 
 bool output_scan_check_compaction(const struct output_scan *scan, struct err *err)
@@ -357,7 +357,8 @@ bool output_scan_check_compaction(const struct output_scan *scan, struct err *er
         const struct topic_info *info =
             topic_sides_find(&recovery->topics->metadata, SIDE_OUTPUTS, span->topic);
 
-        if (info == NULL || !info->compacted || is_one_source(scan, i) ||
+        if (info == NULL || !info->compacted ||
+            !recovery->topics->outputs.items[scan->outputs[i]].reached || is_one_source(scan, i) ||
             scan->seen[i].records == span->until - scan->seen[i].from) {
             continue;
         }

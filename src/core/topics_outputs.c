@@ -9,8 +9,8 @@
 #include <inttypes.h>
 #include <string.h>
 
-bool topics_outputs_keep_apart(const struct topics *topics, const struct definition *definition,
-                               const char *output)
+bool topics_outputs_keep_apart(const struct topic_sides *metadata,
+                               const struct definition *definition, const char *output)
 {
     int found = definition_find_output(definition, output);
     const struct topic_info *info = NULL;
@@ -18,7 +18,7 @@ bool topics_outputs_keep_apart(const struct topics *topics, const struct definit
 
     for (size_t i = 0; found >= 0 && i < definition->input_count; i++) {
         if (definition->inputs[i].output == (uint32_t)found) {
-            info = topic_sides_find(&topics->metadata, SIDE_INPUTS, definition->inputs[i].topic);
+            info = topic_sides_find(metadata, SIDE_INPUTS, definition->inputs[i].topic);
             count++;
         }
     }

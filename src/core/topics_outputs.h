@@ -24,8 +24,8 @@ void topics_outputs_stored(struct topics *topics);
 MUST_CHECK bool topics_outputs_store_committed(const struct topics *topics, struct err *err);
 
 /* Each partition of the output has the records of one input partition at most. */
-bool topics_outputs_keep_apart(const struct topics *topics, const struct definition *definition,
-                               const char *output);
+bool topics_outputs_keep_apart(const struct topic_sides *metadata,
+                               const struct definition *definition, const char *output);
 
 /* Moves the output's place to its end offset, `end`. Nothing of ours may be on its way to it.
  * ERR_DECISION (lost_refuse): the log ends before our last record. */

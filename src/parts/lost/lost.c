@@ -37,7 +37,7 @@ void lost_warn(const struct topics *topics)
         if (to == NULL || !to->configured) {
             continue;
         }
-        if (to->compacted && !topics_outputs_keep_apart(topics, definition, to->topic)) {
+        if (to->compacted && !topics_outputs_keep_apart(&topics->metadata, definition, to->topic)) {
             lost_warn_of_compaction(to->topic);
         }
         if (from != NULL && from->configured && to->retention_ms >= 0 &&

@@ -45,7 +45,7 @@ bool positions_check_topics(const struct topics *topics, struct err *err)
         if (input == NULL) {
             continue;
         }
-        if (!topics_outputs_keep_apart(topics, definition, output->topic)) {
+        if (!topics_outputs_keep_apart(&topics->metadata, definition, output->topic)) {
             return refuse_partitions(topics, output, input, err);
         }
         if (input->configured && input->compacted) {

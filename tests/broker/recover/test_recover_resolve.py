@@ -3,6 +3,7 @@
 import pytest
 
 from recover import do, finish, kill_in_mid_batch, recover, refuse_to_run, refused, run_to_end
+from refused_record import job_with_a_bad_record
 
 
 def in_doubt(new_job, count=3000, there=300, **how):
@@ -36,6 +37,22 @@ def test_what_is_left_tells_of_what_is_gone(new_job, topics):
     result = job.check()
     assert result["missing"] == gone and result["doubled"] == result["out_of_order"] == 0, result
     assert not job.service.rows("SELECT 1 FROM events WHERE kind = 'double'")
+
+
+def test_a_dead_letter_that_is_left_is_not_sent_again(new_job, topics):
+    """A stranger's record before it is deleted."""
+    job, _ = job_with_a_bad_record(new_job, topics, "too_large", "set-aside")
+    error = f"{job.name}-error"
+    assert job.service.run(failpoint="set-aside-after-commit:kill") == -9
+    partitions = [*map(int, topics("ends", topics=[error])[error])]
+    topics("feed", topics={error: partitions}, count=len(partitions))
+    assert job.service.run(failpoint="deliver-last-acked:kill") == -9
+    assert job.tally_errors(error) == 1
+    topics("delete_records", before={error: dict.fromkeys(partitions, 1)})
+    refuse_to_run(job, "oncesink-recover resolve")
+    resolve(job)
+    run_to_end(job)
+    assert sum(end["high"] for end in topics("ends", topics=[error])[error].values()) == len(partitions) + 1
 
 
 @pytest.mark.parametrize("assume", ["delivered", "missing"])

@@ -6,6 +6,8 @@ import time
 import pytest
 
 from kafka import Kafka
+from recover import recover, run_to_end
+from service import wait_until
 
 COUNT = 1500
 KEYS = 7
@@ -31,9 +33,8 @@ def die_and_be_compacted(peer, tidy, new_job, **how):
         at("produce", records=[{"topic": topic, "partition": 0, "key": text(number % KEYS), "value": text(number),
                                 "timestamp": now_ms - 10 * (COUNT - number)}      # by which segments end
                                for number in range(first, first + 500) for topic in job.inputs])
-    job.service.start(delay_us=2000)
-    job.await_relayed(COUNT // 2)
-    job.service.kill()
+    # A pass has 50 records with this delay.
+    assert job.service.run(delay_us=2000, failpoint=f"deliver-middle:kill@{COUNT // 2 // 50}") == -9
     assert job.service.in_doubt()
     (end,), deadline = job.output_ends().values(), time.monotonic() + 120
     while there(job) == end:
@@ -53,12 +54,35 @@ def there(job):
 
 def test_the_last_record_tells_how_far_one_input_partition_is_delivered(peer, tidy, new_job):
     job = die_and_be_compacted(peer, tidy, new_job, inputs={"in": 1})
+    assert recover("resolve", job.service.file, "--assume", "delivered", "--yes", "--json").json()["nothing"]
     assert job.service.run("--until-end") == 0, job.service.log_tail()
     assert "compacted" not in job.service.log()
     assert [*job.output_ends().values()] == [COUNT]     # each was written once
 
 
-def test_with_several_input_partitions_a_person_decides(peer, tidy, new_job):
+@pytest.mark.parametrize("assume", ["missing", "delivered"])
+def test_with_several_input_partitions_a_person_decides(peer, tidy, new_job, assume):
     job = die_and_be_compacted(peer, tidy, new_job, inputs={"a": 1, "b": 1})
     assert job.service.run("--until-end") == 77
     assert "was compacted since: what was delivered can't be told" in job.service.log()
+    before, = job.output_ends().values()
+    assert recover("resolve", job.service.file, "--yes").code == 64
+    assert "records to compaction" in recover("resolve", job.service.file, "--assume", assume, "--yes").text
+    run_to_end(job)
+    after, = job.output_ends().values()
+    assert after >= 2 * COUNT if assume == "missing" else after == before
+
+
+def test_gaps_in_a_partition_that_the_batch_does_not_reach_stop_nothing(peer, tidy, new_job):
+    """Another job leaves the marker of its transaction there."""
+    at = peer.at(tidy.bootstrap)
+    job = new_job(at=at, inputs={"in": 2}, outputs={"out": 2}, configs={"out": COMPACTED})
+    output, = job.outputs
+    other = new_job(at=at, inputs={"in": 2}, settings={"delivery.mode": "transactional", "output.topic": output})
+    for partition, writer in enumerate((job, other)):
+        at("feed", topics={topic: [partition] for topic in writer.inputs}, count=10, style="plain")
+    assert job.service.run(failpoint="deliver-last-acked:kill") == -9
+    run_to_end(other)
+    wait_until(lambda: sum(job.output_ends().values()) == 21)
+    run_to_end(job)
+    assert sum(job.output_ends().values()) == 21
