@@ -51,41 +51,6 @@ static bool is_of_other_member(const struct survey *survey, const rd_kafka_messa
            strcmp(record_out->job, survey->job) == 0;
 }
 
-/* The record may have come after the loss, so it tells nothing of earlier batches. */
-static void gap_add_copied(struct replay_gap *gap, const struct provenance *record)
-{
-    struct replay_copied *copied =
-        gap->copied_count == 0 ? NULL : &gap->copied[gap->copied_count - 1];
-
-    if (copied == NULL || copied->batch != record->batch || record->offset < copied->until ||
-        strcmp(copied->incarnation, record->incarnation) != 0) {
-        gap->copied = mem_grow(gap->copied, gap->copied_count + 1, sizeof(*gap->copied));
-        copied = &gap->copied[gap->copied_count++];
-        *copied = (struct replay_copied){.batch = record->batch, .from = record->offset};
-        memcpy(copied->incarnation, record->incarnation, INCARNATION_SIZE);
-    }
-    copied->until = record->offset + 1;
-    if (gap->copied_until < copied->until) {
-        gap->copied_until = copied->until;
-    }
-}
-
-/* An interrupted call has sent this offset after newer ones, so those are missing again. */
-static void gap_drop_newer(struct replay_gap *gap, int64_t offset)
-{
-    while (gap->copied_count > 0 && gap->copied[gap->copied_count - 1].until > offset) {
-        gap->copied_count--;
-    }
-}
-
-static int compare_copied(const void *a, const void *b)
-{
-    const struct replay_copied *left = a;
-    const struct replay_copied *right = b;
-
-    return (left->from > right->from) - (left->from < right->from);
-}
-
 static bool on_left(void *arg, struct survey_partition *partition,
                     const rd_kafka_message_t *message, struct err *err)
 {
@@ -107,13 +72,10 @@ static bool on_left(void *arg, struct survey_partition *partition,
     index = (size_t)(input - survey->partitions[SIDE_INPUTS].items);
     gap = replay_gap(replay, index, output);
     if (replay_is_compacted(partition)) {
-        gap_drop_newer(gap, record.offset);
+        replay_copies_drop_newer(gap, record.offset);
     }
     if (!is_ours) {
-        /* If the input was created again, that record may be of the old topic. */
-        if (replay->beginnings[index].after_batch == 0) {
-            gap_add_copied(gap, &record);
-        }
+        replay_copies_add(gap, &record, message);
         return true;
     }
     if (record.batch <= replay->beginnings[index].after_batch) {
@@ -122,8 +84,9 @@ static bool on_left(void *arg, struct survey_partition *partition,
     if (message->offset >= loss->found_offset && survey->in_doubt &&
         record.batch == survey->batch.number) {
         gap->later = gap->later < 0 || record.offset < gap->later ? record.offset : gap->later;
+        replay_copies_add(gap, &record, NULL);
     } else if (message->offset >= loss->found_offset && loss->is_aborted) {
-        gap_add_copied(gap, &record);
+        replay_copies_add(gap, &record, NULL);
     } else if (record.offset > gap->last) {
         gap->last = record.offset;
     }
@@ -175,6 +138,35 @@ static int64_t delivered_until(const struct survey *survey, const struct survey_
     return until;
 }
 
+/* In a compacted output a gap takes in the newer copies, as far as today's input is delivered. */
+static int64_t gap_end(const struct survey *survey, const struct survey_partition *input,
+                       const struct survey_partition *output, const struct replay_gap *gap)
+{
+    int64_t until = gap->later >= 0 ? gap->later : delivered_until(survey, input, output);
+    int64_t newest = gap->copied_until;
+
+    if (survey->config->group_share) {
+        int64_t most = input->mark.offset >= 0 ? input->mark.offset : input->log[OFFSET_LOG_END];
+
+        newest = newest < most ? newest : most;
+    } else if (gap->later < 0) {
+        return until;
+    }
+    return replay_is_compacted(output) && until < newest ? newest : until;
+}
+
+static void add_unsendable(struct replay *replay, const struct survey_partition *input,
+                           const struct survey_partition *output, int64_t from, int64_t until,
+                           const char *why)
+{
+    char first[NUMBER_SIZE];
+    char last[NUMBER_SIZE];
+
+    answer_add(&replay->unsendable, "%s[%d] offsets %s to %s can't be sent to %s[%d] again: %s.",
+               input->topic, (int)input->partition, text_number(from, first),
+               text_number(until - 1, last), output->topic, (int)output->partition, why);
+}
+
 static void judge_gap(struct replay *replay, size_t input_index, size_t output_index)
 {
     const struct survey *survey = replay->survey;
@@ -183,33 +175,27 @@ static void judge_gap(struct replay *replay, size_t input_index, size_t output_i
     struct replay_gap *gap = replay_gap(replay, input_index, output_index);
     int64_t began = replay->beginnings[input_index].offset;
     int64_t start = input->log[OFFSET_LOG_START];
+    int64_t end = input->log[OFFSET_LOG_END];
     int64_t goes_on = 0;
     const char *why = NULL;
-    char first[NUMBER_SIZE];
-    char last[NUMBER_SIZE];
 
     gap->from = ledger_skipped_pass(&survey->skipped, input->topic, input->partition,
                                     gap->last >= began ? gap->last + 1 : began);
-    gap->until = gap->later >= 0 ? gap->later : delivered_until(survey, input, output);
-    if (replay_is_compacted(output) && survey->config->group_share &&
-        gap->until < gap->copied_until) {
-        gap->until = gap->copied_until;
-    }
+    gap->until = gap_end(survey, input, output, gap);
     if (gap->from >= gap->until) {
         return;
     }
-    if (gap->copied_count > 0) {
-        qsort(gap->copied, gap->copied_count, sizeof(*gap->copied), compare_copied);
-        if (output->info == NULL || !output->info->configured) {
-            answer_add(
-                &replay->survey->answer,
-                "%s[%d] has newer records, which aren't sent again. If it is compacted, "
-                "older values will win: the job's user needs the ACL DescribeConfigs to see that.",
-                output->topic, (int)output->partition);
-        }
+    if (gap->copied_until > gap->from && !replay_knows_policy(output)) {
+        answer_add(&replay->survey->answer,
+                   "%s[%d] has newer records, which aren't sent again. If it is compacted, older "
+                   "values will win: the job's user needs the ACL DescribeConfigs to see that.",
+                   output->topic, (int)output->partition);
     }
-    if (gap->last < began && !output->is_other && !replay->losses.moved &&
-        output->log[OFFSET_LOG_START] > 0) {
+    if (input->is_other) {
+        why = "the input was created again, too";
+        goes_on = gap->until;
+    } else if (gap->last < began && !output->is_other && !replay->losses.moved &&
+               output->log[OFFSET_LOG_START] > 0) {
         why = "the output has lost its beginning, too, so nothing tells what is missing";
         goes_on = gap->until;
     } else if (start > gap->from) {
@@ -217,12 +203,15 @@ static void judge_gap(struct replay *replay, size_t input_index, size_t output_i
         goes_on = start;
     }
     if (why != NULL) {
-        answer_add(&replay->unsendable,
-                   "%s[%d] offsets %s to %s can't be sent to %s[%d] again: %s.", input->topic,
-                   (int)input->partition, text_number(gap->from, first),
-                   text_number((goes_on < gap->until ? goes_on : gap->until) - 1, last),
-                   output->topic, (int)output->partition, why);
+        add_unsendable(replay, input, output, gap->from,
+                       goes_on < gap->until ? goes_on : gap->until, why);
         gap->from = goes_on;
+    }
+    if (gap->from < gap->until && end < gap->until) {
+        add_unsendable(replay, input, output, end > gap->from ? end : gap->from, gap->until,
+                       "the input ends before them. Mend the input first, or else its newest "
+                       "records may be duplicated");
+        gap->until = end;
     }
 }
 
@@ -293,7 +282,8 @@ static bool find_gaps(struct replay *replay, struct err *err)
     }
     if (!ok || !survey_ask_skipped(survey, err) || !read_outputs(replay, err) ||
         !survey_ask_marks(survey, OFFSETS_STABLE, err) ||
-        !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err)) {
+        !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
+        !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err)) {
         return false;
     }
     for (size_t i = 0; i < inputs->count; i++) {
@@ -306,6 +296,12 @@ static bool find_gaps(struct replay *replay, struct err *err)
             }
         }
         replay->left += replay_missing(replay, i, &missing) ? missing.until - missing.from : 0;
+        if (replay->beginnings[i].after_batch != 0) {
+            answer_add(&survey->answer,
+                       "%s[%d] went back to a lower offset, as a topic that is created again does. "
+                       "What was copied before that isn't sent again.",
+                       input->topic, (int)input->partition);
+        }
     }
     for (size_t i = 0; i < outputs->count; i++) {
         if (definition_find_output(&replay->definition, outputs->items[i].topic) < 0) {
@@ -317,7 +313,7 @@ static bool find_gaps(struct replay *replay, struct err *err)
             judge_aborted(replay, i);
         }
     }
-    return true;
+    return replay_copies_check(replay, err);
 }
 
 /* ---- doing it ---- */
@@ -396,7 +392,7 @@ static void tell_of_others(struct survey *survey)
 
         if (input->mark.offset > input->input->next_offset) {
             answer_add(&survey->answer,
-                       "%s[%d] offsets %s to %s aren't sent by this call: only the ledger of "
+                       "%s[%d] offsets %s to %s may still be missing: only the ledger of "
                        "another process has passed them. Repeat it with each ledger.",
                        input->topic, (int)input->partition,
                        text_number(input->input->next_offset, from),

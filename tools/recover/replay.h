@@ -6,11 +6,14 @@
 #include "recover/losses.h"
 
 /* Input offsets whose copies the output has from one batch: of another member of a shared job, or
- * after aborted records. */
+ * after the loss. */
 struct replay_copied {
     char incarnation[INCARNATION_SIZE];
     int64_t batch;
     int64_t from, until;
+    bool is_sure;         /* they are of today's input topic */
+    uint64_t last_hash;   /* else: of the last one's key and value */
+    int64_t last_time_ms; /* … and its CreateTime; −1 = it has none */
 };
 
 /* Records of one input partition that one lost output partition misses. */
@@ -22,7 +25,8 @@ struct replay_gap {
     struct replay_copied *copied; /* … but not these; owned, sorted by `from` */
     size_t copied_count;
     int64_t copied_until; /* the highest `until` that one of them has had */
-    size_t copied_passed; /* so many of them end before the record that is sent next */
+    size_t copied_passed; /* so many of them end before the record that is read next */
+    bool went_back;       /* the input's offsets did: it was created again, say */
 };
 
 struct replay {
@@ -44,13 +48,36 @@ static inline struct replay_gap *replay_gap(const struct replay *replay, size_t 
 }
 
 /* With compaction a key's last record wins. So newer records must follow a missing one again. */
-static inline bool replay_is_compacted(const struct survey_partition *output)
+static inline bool replay_is_compacted(const struct survey_partition *partition)
 {
-    return output->info != NULL && output->info->compacted;
+    return partition->info != NULL && partition->info->compacted;
+}
+
+static inline bool replay_knows_policy(const struct survey_partition *partition)
+{
+    return partition->info != NULL && partition->info->configured;
 }
 
 /* The offsets that the outputs together miss of the input; false: none. */
 bool replay_missing(const struct replay *replay, size_t input, struct range *range_out);
+
+/* ---- replay_copies.c ---- */
+
+/* The output has this record. It may have come after the loss, so it tells nothing of earlier
+ * batches. `foreign`: the record itself, if another member has written it; else NULL. */
+void replay_copies_add(struct replay_gap *gap, const struct provenance *record,
+                       const rd_kafka_message_t *foreign);
+
+/* An interrupted call has sent this offset after newer ones, so those are missing again. */
+void replay_copies_drop_newer(struct replay_gap *gap, int64_t offset);
+
+/* When the gaps are known: drops the copies that aren't of today's inputs, and says so. */
+MUST_CHECK bool replay_copies_check(struct replay *replay, struct err *err);
+
+/* After the check. Offsets are asked for in rising order. */
+bool replay_copies_have(struct replay_gap *gap, int64_t offset);
+
+/* ---- replay_send.c ---- */
 
 struct replay_sender;
 

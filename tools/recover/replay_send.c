@@ -138,16 +138,6 @@ static void prepare(struct replay_sender *sender)
 
 /* ---- sending ---- */
 
-/* Offsets are asked for in rising order. */
-static bool gap_is_copied(struct replay_gap *gap, int64_t offset)
-{
-    while (gap->copied_passed < gap->copied_count &&
-           gap->copied[gap->copied_passed].until <= offset) {
-        gap->copied_passed++;
-    }
-    return gap->copied_passed < gap->copied_count && gap->copied[gap->copied_passed].from <= offset;
-}
-
 /* The record belongs to a gap of that output, and the job hasn't jumped over it. */
 static bool is_missing(const struct replay_sender *sender, size_t range, size_t output,
                        int64_t offset)
@@ -165,7 +155,7 @@ static bool is_missing(const struct replay_sender *sender, size_t range, size_t 
     }
     gap = replay_gap(sender->replay, sender->inputs[range],
                      (size_t)(lost - survey->partitions[SIDE_OUTPUTS].items));
-    if (offset < gap->from || offset >= gap->until || gap_is_copied(gap, offset) ||
+    if (offset < gap->from || offset >= gap->until || replay_copies_have(gap, offset) ||
         ledger_skipped_pass(&survey->skipped, input->topic, input->partition, offset) != offset) {
         return false;
     }

@@ -151,6 +151,25 @@ def test_a_member_finds_its_loss_after_another_has_gone_on(new_members, policy, 
     assert (found["missing"], found["doubled"]) == (0, again), found
 
 
+@in_full_size
+def test_a_second_replay_still_knows_what_the_other_member_has_copied(new_members):
+    job = new_members(count=2, partitions=1, settings={"group.leave.on.stop": "true"})
+    job.output, = job.outputs
+    for first in (0, 60):
+        job.feed(50, first=first)
+        lose_commit(job)
+        job.stop(0)
+        job.feed(10, first=first + 50)
+        job.start(1)
+        job.await_committed(first + 10)
+        job.stop(1)
+        assert job.service.run() == 77, job.service.log_tail()
+        done = recover("replay", job.service.file, "--yes", "--accept-loss")
+        assert "\n50 records were sent again" in done.text and "may duplicate" not in done.text, done
+    found = job.check()
+    assert (found["out"], found["missing"], found["doubled"]) == (120, 0, 0), found
+
+
 def test_a_loss_that_replay_cannot_mend_can_be_accepted(new_job):
     job = make(new_job, {"output.provenance": "none"})
     job.feed(50, first=100)

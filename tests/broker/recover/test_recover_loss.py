@@ -1,7 +1,9 @@
 """An output loses records that Kafka had acknowledged, or an input loses some before the job has read them: the
 job stops, prints its ways out, and whoever follows them to the letter gets what the manual promises."""
 
+import contextlib
 import signal
+import sqlite3
 import subprocess
 
 import pytest
@@ -10,6 +12,7 @@ from cluster import Cluster
 from full import in_full_size
 from job import Job
 from kafka import java
+from members import Members
 from proxy import Api, delay
 from recover import finish, follow, kill_in_mid_batch, recover, refuse_to_run, refused, run_to_end
 from service import PATCHED, wait_until
@@ -24,6 +27,11 @@ def make(new_job, mode, **how):
 def create_again(topics, topic, partitions=2):
     topics("delete_topics", topics=[topic])
     topics("create_topics", topics={topic: {"partitions": partitions}})
+
+
+def fetch_all(topics, topic):
+    ends = {partition: end["high"] for partition, end in topics("ends", topics=[topic])[topic].items()}
+    return topics("fetch", to={topic: ends})["records"]
 
 
 def assert_found(job, missing):
@@ -92,20 +100,67 @@ def test_replay_fills_a_new_topic_with_more_partitions_and_the_next_one_too(new_
     finish(job, 300)
 
 
+def take_turn(members, number, count):
+    """Only this member copies so many new records."""
+    members.feed(count, first=members.sent)
+    members.sent += count
+    members.start(number)
+    members.await_committed(members.sent)
+    members.stop(number)
+
+
 def test_replay_sends_nothing_that_another_member_has_sent_again(new_members, topics):
     """Both ledgers have passed the first 100 records."""
     members = new_members(count=2, partitions=1, settings={"group.leave.on.stop": "true"})
     for number in range(2):
-        members.feed(100, first=100 * number)
-        members.start(number)
-        members.await_committed(100 * (number + 1))
-        members.stop(number)
+        take_turn(members, number, 100)
     create_again(topics, *members.outputs, partitions=1)
     first = recover("replay", members[0].file, "--yes")
-    assert "100 records were sent again" in first.text and "offsets 100 to 199 aren't sent" in first.text, first
+    assert "100 records were sent again" in first.text and "offsets 100 to 199 may still be" in first.text, first
     second = recover("replay", members[1].file, "--yes")
-    assert second.code == 0, second
+    assert second.code == 0 and "may duplicate" not in second.text, second
     members.assert_exactly_once(200)
+
+
+def test_nor_does_it_after_the_input_was_created_again(new_members, topics):
+    members = new_members(count=2, partitions=1, settings={"group.leave.on.stop": "true"})
+    take_turn(members, 0, 200)
+    create_again(topics, *members.inputs, partitions=1)
+    refuse_to_run(members, "forget")
+    follow(members[0], "forget")
+    for number in (1, 0):
+        take_turn(members, number, 50)
+    create_again(topics, *members.outputs, partitions=1)
+    for number in (1, 0):
+        done = recover("replay", members[number].file, "--yes")
+        assert "\n50 records were sent again" in done.text and "may duplicate" not in done.text, done
+    members.assert_exactly_once(100)
+
+
+def test_replay_waits_for_no_records_past_the_end_of_an_input(new_job, topics):
+    """The ledger is ahead of the input, as after a truncation."""
+    job = make(new_job, "idempotent")
+    job.feed(100)
+    run_to_end(job)
+    with contextlib.closing(sqlite3.connect(job.service.ledger)) as ledger, ledger:
+        ledger.execute("UPDATE oncesink_input SET next_offset = 60")
+    create_again(topics, *job.outputs)
+    assert "offsets 50 to 59 can't be sent" in refused("replay", job.service.file, "--yes")
+    assert "100 records were sent again" in recover("replay", job.service.file, "--yes", "--accept-loss").text
+
+
+@pytest.mark.parametrize("count", [40, 160])
+def test_replay_takes_no_records_of_a_new_input_topic_for_the_lost_ones(new_job, topics, count):
+    job = make(new_job, "transactional")
+    job.feed(100)
+    run_to_end(job)
+    for topic in (*job.inputs, *job.outputs):
+        create_again(topics, topic)
+    job.feed(count, first=100)
+    assert "the input was created again" in refused("replay", job.service.file, "--yes")
+    assert recover("forget", job.service.file, "--input", *job.inputs, "--yes").code == 0
+    assert "What was copied before that isn't sent again" in recover("replay", job.service.file, "--yes").text
+    finish(job, count)
 
 
 def test_records_that_somebody_deleted_are_no_loss(new_job, topics):
@@ -217,6 +272,13 @@ def test_what_the_input_has_no_more_is_named(new_job, topics):
     run_to_end(job)
 
 
+def create_unclean(cluster, topic):
+    subprocess.run(java("128m", "org.apache.kafka.tools.TopicCommand", "--bootstrap-server", cluster.bootstrap,
+                        "--create", "--topic", topic, "--replica-assignment", "1:2",
+                        "--config", "unclean.leader.election.enable=true",
+                        "--config", "min.insync.replicas=1"), check=True, capture_output=True)
+
+
 @in_full_size
 def test_what_an_unclean_election_took_is_sent_again(peer, tmp_path):
     """The follower is behind when the leader is killed: it becomes the leader without the last records."""
@@ -225,10 +287,7 @@ def test_what_an_unclean_election_took_is_sent_again(peer, tmp_path):
         first, second, _ = cluster.nodes
         job = Job(topics, tmp_path, "unclean", inputs={"in": 1}, outputs={"unused": 1})
         output = job.service.settings["output.topic"] = "unclean-out"
-        subprocess.run(java("128m", "org.apache.kafka.tools.TopicCommand", "--bootstrap-server", cluster.bootstrap,
-                            "--create", "--topic", output, "--replica-assignment", "1:2",
-                            "--config", "unclean.leader.election.enable=true",
-                            "--config", "min.insync.replicas=1"), check=True, capture_output=True)
+        create_unclean(cluster, output)
         job.outputs, job.routes = {output: 1}, {"unclean-in": output}
         try:
             job.feed(100)
@@ -249,6 +308,39 @@ def test_what_an_unclean_election_took_is_sent_again(peer, tmp_path):
             job.close()
 
 
+@in_full_size
+@pytest.mark.parametrize("old, left", [(80, 50), (80, 0), (200, 0)])
+def test_copies_from_a_former_input_topic_hide_no_loss_from_a_new_ledger(peer, tmp_path, old, left):
+    """Of the new topic's 100 records the election leaves `left`. Another ledger has copied the old topic's."""
+    with Cluster() as cluster:
+        topics = peer.at(cluster.bootstrap)
+        first, second, _ = cluster.nodes
+        output = "unclean"
+        create_unclean(cluster, output)
+        members = Members(topics, tmp_path, "former", count=2, partitions=1,
+                          settings={"group.leave.on.stop": "true", "output.topic": output})
+        members.outputs = {output: 1}
+        try:
+            take_turn(members, 0, old)
+            create_again(topics, *members.inputs, partitions=1)
+            refuse_to_run(members, "forget")
+            follow(members[0], "forget")
+            take_turn(members, 1, left)
+            ends = members.output_ends()
+            second.kill()
+            wait_until(lambda: topics("leaders", topics=[output])[output]["0"]["in_sync"] == 1)
+            take_turn(members, 1, 100 - left)
+            first.kill()
+            second.start()
+            wait_until(lambda: members.output_ends() == ends)
+            first.start()
+            done = recover("replay", members[1].file, "--yes")
+            assert f"{100 - left} records were sent again" in done.text, done
+            assert "it was created again, or truncated" in done.text, done
+        finally:
+            members.close()
+
+
 @MODES
 def test_what_a_running_job_lost_in_mid_batch_is_sent_again(new_job, topics, mode):
     """Records of the batch that were sent after the loss stay where they are; those before it come behind them."""
@@ -267,6 +359,28 @@ def test_what_a_running_job_lost_in_mid_batch_is_sent_again(new_job, topics, mod
     run_to_end(job)
     result = job.check()
     assert result["missing"] == result["doubled"] == 0 and result["out"] == 30_300, result
+
+
+@pytest.mark.parametrize("policy, again", [("delete", 80), ("compact", 100)])
+def test_what_the_batch_has_sent_after_the_loss_stays_last_in_a_compacted_output(new_job, topics, policy, again):
+    job = make(new_job, "idempotent", inputs={"in": 1}, outputs={"out": 1})
+    output, = job.outputs
+    job.feed(50, style="plain")
+    run_to_end(job)
+    job.feed(50, first=50, style="plain")
+    assert job.service.run(failpoint="deliver-last-acked:kill") == -9
+    sent = fetch_all(topics, output)
+    topics("delete_topics", topics=[output])
+    topics("create_topics", topics={output: {"partitions": 1, "configs": {"cleanup.policy": policy}}})
+    topics("produce", records=sent[80:])
+    refuse_to_run(job, "has lost records")
+    follow(job.service, "replay")
+    if policy == "compact":     # the marker of replay's transaction looks like a compacted record
+        refuse_to_run(job, "resolve")
+        assert recover("resolve", job.service.file, "--assume", "missing", "--yes").code == 0
+    run_to_end(job)
+    found = fetch_all(topics, output)
+    assert [record["value"] for record in found] == [record["value"] for record in sent[80:] + sent[:again]]
 
 
 @pytest.mark.skipif(not PATCHED, reason="it waits for them, and ends with 75 (partition-gone.patch)")
