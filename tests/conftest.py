@@ -34,8 +34,9 @@ jvm_options.append(SHORT_LIVED)
 _numbers = itertools.count(1)
 
 # CI leaves these out. Clusters whose leaders move are in crash/test_cluster.py, kills at any moment in
-# crash/test_kills.py and crash/test_sharing.py; how much an idle job, a fetch or a slow reader costs is measured by
-# tests/bench, too; the rate limits' rules are in unit/test_plan_limits.c.
+# crash/test_kills.py and crash/test_sharing.py, kills between two clusters in broker/topics/test_two_clusters.py; how
+# much an idle job, a fetch or a slow reader costs is measured by tests/bench, too;
+# the rate limits' rules are in unit/test_plan_limits.c.
 collect_ignore = [] if FULL else [f"{name}.py" for name in (
     "broker/faults/test_attack_broker", "broker/faults/test_attack_chaos", "broker/faults/test_coordinator_moves",
     "broker/faults/test_leader_moves", "broker/faults/test_log_ends", "broker/faults/test_read_timeouts",
@@ -43,7 +44,8 @@ collect_ignore = [] if FULL else [f"{name}.py" for name in (
     "broker/limits/test_footprint", "broker/limits/test_memory", "broker/limits/test_rate_rules",
     "broker/limits/test_requests", "broker/limits/test_slow_sink", "broker/operation/test_kubernetes_api",
     "broker/operation/test_package", "broker/tables/test_extensions", "broker/topics/test_many_topics",
-    "broker/operation/test_archive", "crash/test_far_cluster", "crash/test_sharing_storm")]
+    "broker/operation/test_archive", "crash/test_between_clusters", "crash/test_far_cluster",
+    "crash/test_sharing_storm")]
 
 
 @pytest.fixture(scope="session")

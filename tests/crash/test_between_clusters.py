@@ -2,7 +2,7 @@
 back; and the line to both is cut, or slow in one direction. Nothing is lost, doubled or out of order.
 
 All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. The moments differ a little each time.
-CI: 3 kills of each class (nothing, a part or all of a batch was delivered). ONCESINK_FULL=1: 30.
+3 kills of each class (nothing, a part or all of a batch was delivered); with ONCESINK_FULL=1, 30. CI leaves it out.
 """
 
 import collections

@@ -196,7 +196,7 @@ def compare_until_right(scene, wanted):
         wait_s *= 2
 
 
-@pytest.mark.parametrize("members", [1, 3])
+@pytest.mark.parametrize("members", [1, 3] if FULL else [3])
 def test_compare_raises_no_false_alarm_and_finds_three_planted_rows(scene):
     changing = 0
     for _ in range(RUNS):
