@@ -264,6 +264,28 @@ bool ledger_skips_count(struct ledger *ledger, const char *topic, const struct r
                       topic, range->partition, range->from, range->until);
 }
 
+bool ledger_was_copied_to(struct ledger *ledger, const char *input, const char *output,
+                          bool *was_out, struct err *err)
+{
+    return ledger_ask_if(
+        ledger, was_out, err,
+        "SELECT 1 FROM oncesink_pipeline_input WHERE topic = ? AND output_topic = ? LIMIT 1", input,
+        output);
+}
+
+bool ledger_was_copied_otherwise(struct ledger *ledger, const char *input,
+                                 const struct definition_output *output,
+                                 enum partitioner partitioner, bool *was_out, struct err *err)
+{
+    return ledger_ask_if(
+        ledger, was_out, err,
+        "SELECT 1 FROM oncesink_pipeline p JOIN oncesink_pipeline_input i USING (pipeline) "
+        "JOIN oncesink_pipeline_output o ON o.pipeline = p.pipeline AND o.topic = i.output_topic "
+        "WHERE i.topic = ? AND (o.topic <> ? OR (p.partitioner = 'key') <> ? "
+        "OR (o.topic_id = ? AND o.partitions <> ?)) LIMIT 1",
+        input, output->topic, partitioner == PARTITIONER_KEY, output->topic_id, output->partitions);
+}
+
 /* Inputs of a SQL pipeline have no output of their own. */
 bool ledger_ran_sql(struct ledger *ledger, bool *ran_out, struct err *err)
 {

@@ -33,6 +33,17 @@ MUST_CHECK bool ledger_forget_range(struct ledger *ledger, const char *topic, in
 /* *ran_out: this ledger has had a SQL pipeline: there may be tables that belong to its offsets. */
 MUST_CHECK bool ledger_ran_sql(struct ledger *ledger, bool *ran_out, struct err *err);
 
+/* *was_out: some stored definition copies the input topic to that output. */
+MUST_CHECK bool ledger_was_copied_to(struct ledger *ledger, const char *input, const char *output,
+                                     bool *was_out, struct err *err);
+
+/* *was_out: one copies it to another output, or with another partitioner, or to the topic of that
+ * id with another number of partitions. */
+MUST_CHECK bool ledger_was_copied_otherwise(struct ledger *ledger, const char *input,
+                                            const struct definition_output *output,
+                                            enum partitioner partitioner, bool *was_out,
+                                            struct err *err);
+
 /* Where the job began to read an input partition. */
 struct ledger_beginning {
     int64_t offset;

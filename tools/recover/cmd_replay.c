@@ -111,14 +111,42 @@ static bool read_outputs(struct replay *replay, struct err *err)
 
 /* ---- what is missing ---- */
 
+bool replay_reaches(const struct replay *replay, size_t input, size_t output)
+{
+    const struct survey_partition *from = &replay->survey->partitions[SIDE_INPUTS].items[input];
+    const struct survey_partition *to = &replay->survey->partitions[SIDE_OUTPUTS].items[output];
+
+    return survey_reaches(&replay->definition, from->topic, from->partition, to->topic,
+                          to->partition);
+}
+
+int64_t replay_settled_until(const struct replay *replay, size_t input)
+{
+    const struct survey *survey = replay->survey;
+    const struct survey_partition *partition = &survey->partitions[SIDE_INPUTS].items[input];
+    const struct ledger_identity *identity = ledger_identity(survey->ledger);
+    const struct group_offset *mark = &partition->mark;
+    int64_t next = partition->input->next_offset;
+
+    if (!survey->config->group_share || !mark->ours ||
+        strcmp(mark->text.uuid, identity->uuid) != 0) {
+        return next;
+    }
+    /* The copies' headers need the number of a batch of today's input. */
+    return identity->settled > replay->beginnings[input].after_batch && mark->offset > next
+               ? mark->offset
+               : next;
+}
+
 /* Up to where the next start takes the input for delivered to this output. In transactional mode a
  * mark of the batch in doubt tells what of it is committed. */
-static int64_t delivered_until(const struct survey *survey, const struct survey_partition *input,
+static int64_t delivered_until(const struct replay *replay, size_t index,
                                const struct survey_partition *output)
 {
-    const struct batch *batch = &survey->batch;
+    const struct survey_partition *input = &replay->survey->partitions[SIDE_INPUTS].items[index];
+    const struct batch *batch = &replay->survey->batch;
     int64_t range = batch_find_range(batch, input->topic, input->partition);
-    int64_t until = input->input->next_offset;
+    int64_t until = replay_settled_until(replay, index);
 
     if (range < 0) {
         return until;
@@ -139,10 +167,12 @@ static int64_t delivered_until(const struct survey *survey, const struct survey_
 }
 
 /* In a compacted output a gap takes in the newer copies, as far as today's input is delivered. */
-static int64_t gap_end(const struct survey *survey, const struct survey_partition *input,
+static int64_t gap_end(const struct replay *replay, size_t index,
                        const struct survey_partition *output, const struct replay_gap *gap)
 {
-    int64_t until = gap->later >= 0 ? gap->later : delivered_until(survey, input, output);
+    const struct survey *survey = replay->survey;
+    const struct survey_partition *input = &survey->partitions[SIDE_INPUTS].items[index];
+    int64_t until = gap->later >= 0 ? gap->later : delivered_until(replay, index, output);
     int64_t newest = gap->copied_until;
 
     if (survey->config->group_share) {
@@ -181,7 +211,7 @@ static void judge_gap(struct replay *replay, size_t input_index, size_t output_i
 
     gap->from = ledger_skipped_pass(&survey->skipped, input->topic, input->partition,
                                     gap->last >= began ? gap->last + 1 : began);
-    gap->until = gap_end(survey, input, output, gap);
+    gap->until = gap_end(replay, input_index, output, gap);
     if (gap->from >= gap->until) {
         return;
     }
@@ -192,7 +222,7 @@ static void judge_gap(struct replay *replay, size_t input_index, size_t output_i
                    output->topic, (int)output->partition);
     }
     if (input->is_other) {
-        why = "the input was created again, too";
+        why = "the input was created again, too. After forget, the job copies the new topic";
         goes_on = gap->until;
     } else if (gap->last < began && !output->is_other && !replay->losses.moved &&
                output->log[OFFSET_LOG_START] > 0) {
@@ -230,8 +260,7 @@ static void judge_aborted(struct replay *replay, size_t output_index)
 
         has_gap |= gap->from < gap->until;
         is_behind |= survey->config->group_share && input->mark.offset > gap->until &&
-                     survey_reaches(&replay->definition, input->topic, input->partition,
-                                    output->topic, output->partition);
+                     replay_reaches(replay, i, output_index);
     }
     if (!has_gap || is_behind) {
         answer_add(&replay->unsendable,
@@ -280,28 +309,19 @@ static bool find_gaps(struct replay *replay, struct err *err)
         ok =
             ledger_input_began(survey->ledger, inputs->items[i].input, &replay->beginnings[i], err);
     }
-    if (!ok || !survey_ask_skipped(survey, err) || !read_outputs(replay, err) ||
-        !survey_ask_marks(survey, OFFSETS_STABLE, err) ||
-        !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
+    /* The marks come first: what a member commits after them is in no gap. */
+    if (!ok || !survey_ask_skipped(survey, err) || !survey_ask_marks(survey, OFFSETS_STABLE, err) ||
+        !read_outputs(replay, err) || !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
         !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err)) {
         return false;
     }
     for (size_t i = 0; i < inputs->count; i++) {
-        const struct survey_partition *input = &inputs->items[i];
-
         for (size_t o = 0; o < outputs->count; o++) {
-            if (survey_reaches(&replay->definition, input->topic, input->partition,
-                               outputs->items[o].topic, outputs->items[o].partition)) {
+            if (replay_reaches(replay, i, o)) {
                 judge_gap(replay, i, o);
             }
         }
         replay->left += replay_missing(replay, i, &missing) ? missing.until - missing.from : 0;
-        if (replay->beginnings[i].after_batch != 0) {
-            answer_add(&survey->answer,
-                       "%s[%d] went back to a lower offset, as a topic that is created again does. "
-                       "What was copied before that isn't sent again.",
-                       input->topic, (int)input->partition);
-        }
     }
     for (size_t i = 0; i < outputs->count; i++) {
         if (definition_find_output(&replay->definition, outputs->items[i].topic) < 0) {
@@ -313,7 +333,7 @@ static bool find_gaps(struct replay *replay, struct err *err)
             judge_aborted(replay, i);
         }
     }
-    return replay_copies_check(replay, err);
+    return replay_copies_check(replay, err) && replay_warn(replay, err);
 }
 
 /* ---- doing it ---- */
@@ -331,21 +351,44 @@ static bool store_losses(const struct replay *replay, struct err *err)
     return ledger_finish(ledger, ok, err);
 }
 
-/* The outputs' places move past what was sent, so that its loss would be noticed, too. But a
- * batch in doubt must be read back from where the log was cut. */
+static bool has_later(const struct replay *replay, size_t output)
+{
+    bool has = false;
+
+    for (size_t i = 0; i < replay->survey->partitions[SIDE_INPUTS].count; i++) {
+        has |= replay_gap(replay, i, output)->later >= 0;
+    }
+    return has;
+}
+
+/* The outputs' places move past what was sent, so that its loss would be noticed, too. But a batch
+ * in doubt is read back from where the log was cut. In a compacted output that reading would take
+ * our transaction's marker for a deleted record, so its place moves unless it has the batch. */
 static bool pass_sent(const struct replay *replay, struct err *err)
 {
     struct survey *survey = replay->survey;
     const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
 
-    if (survey->in_doubt) {
+    if (survey->in_doubt && (survey->batch.definition.delivery == DELIVERY_TRANSACTIONAL ||
+                             survey->batch.definition.provenance != PROVENANCE_HEADERS)) {
         return true;
     }
-    if (!survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err)) {
+    /* The marker is written after the commit's answer. */
+    if ((survey->in_doubt && !survey_ask_stable(survey, err)) ||
+        !survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err)) {
         return false;
     }
     for (size_t i = 0; i < outputs->count; i++) {
-        replay->losses.items[i].found_offset = outputs->items[i].log[OFFSET_LOG_END];
+        const struct survey_partition *output = &outputs->items[i];
+
+        if (!survey->in_doubt || (replay_is_compacted(output) && !has_later(replay, i))) {
+            replay->losses.items[i].found_offset = output->log[OFFSET_LOG_END];
+        } else if (replay_is_compacted(output)) {
+            answer_add(&survey->answer, "If the next start asks for resolve, the answer is: %s",
+                       advice_command("resolve --assume missing --output %s[%d]", output->topic,
+                                      (int)output->partition)
+                           .text);
+        }
     }
     return true;
 }
@@ -380,27 +423,6 @@ static bool check_job(const struct survey *survey, struct err *err)
                    advice_command("accept-loss").text);
 }
 
-/* A member sends only what its own ledger has passed. */
-static void tell_of_others(struct survey *survey)
-{
-    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-    char from[NUMBER_SIZE];
-    char last[NUMBER_SIZE];
-
-    for (size_t i = 0; survey->config->group_share && i < inputs->count; i++) {
-        const struct survey_partition *input = &inputs->items[i];
-
-        if (input->mark.offset > input->input->next_offset) {
-            answer_add(&survey->answer,
-                       "%s[%d] offsets %s to %s may still be missing: only the ledger of "
-                       "another process has passed them. Repeat it with each ledger.",
-                       input->topic, (int)input->partition,
-                       text_number(input->input->next_offset, from),
-                       text_number(input->mark.offset - 1, last));
-        }
-    }
-}
-
 /* The producer comes first, also if nothing will be sent: it ends the transaction that a call
  * before has left open, so that all there is can be read. */
 static bool replay_losses(struct replay *replay, struct replay_sender **sender_out, struct err *err)
@@ -421,7 +443,6 @@ static bool replay_losses(struct replay *replay, struct replay_sender **sender_o
         (survey->line.yes && !send_gaps(replay, *sender_out, &sent, err))) {
         return false;
     }
-    tell_of_others(survey);
     if (survey->skipped.count > 0) {
         answer_add(&survey->answer, "Records that were skipped aren't sent; audit names them.");
     }

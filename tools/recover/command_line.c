@@ -150,12 +150,17 @@ static void take_argument(struct argp_state *state, const struct parsing *parsin
 
 static void take_assumption(struct argp_state *state, const char *word, struct command_line *line)
 {
+    enum assumption before = line->assume;
+
     if (strcmp(word, "delivered") == 0) {
         line->assume = ASSUME_DELIVERED;
     } else if (strcmp(word, "missing") == 0) {
         line->assume = ASSUME_MISSING;
     } else {
         argp_error(state, "--assume takes 'delivered' or 'missing', not '%s'", word);
+    }
+    if (before != ASSUME_NOTHING && before != line->assume) {
+        argp_error(state, "one --assume holds for the whole call; give the other in a second call");
     }
 }
 

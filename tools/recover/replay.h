@@ -58,6 +58,13 @@ static inline bool replay_knows_policy(const struct survey_partition *partition)
     return partition->info != NULL && partition->info->configured;
 }
 
+/* By today's settings, records of the input with that index can go to the output with that one. */
+bool replay_reaches(const struct replay *replay, size_t input, size_t output);
+
+/* Where the input's settled batches end. A member's own mark may tell more than its ledger: it
+ * may have been killed before it noted its last commit (G7, going on from the group). */
+int64_t replay_settled_until(const struct replay *replay, size_t input);
+
 /* The offsets that the outputs together miss of the input; false: none. */
 bool replay_missing(const struct replay *replay, size_t input, struct range *range_out);
 
@@ -76,6 +83,11 @@ MUST_CHECK bool replay_copies_check(struct replay *replay, struct err *err);
 
 /* After the check. Offsets are asked for in rising order. */
 bool replay_copies_have(struct replay_gap *gap, int64_t offset);
+
+/* ---- replay_warnings.c ---- */
+
+/* When the gaps are known: adds to the answer what may stay wrong. */
+MUST_CHECK bool replay_warn(const struct replay *replay, struct err *err);
 
 /* ---- replay_send.c ---- */
 

@@ -14,7 +14,7 @@ from job import Job
 from kafka import java
 from members import Members
 from proxy import Api, delay
-from recover import finish, follow, kill_in_mid_batch, recover, refuse_to_run, refused, run_to_end
+from recover import finish, follow, kill_in_mid_batch, put_away, recover, refuse_to_run, refused, run_to_end
 from service import PATCHED, wait_until
 
 MODES = pytest.mark.parametrize("mode", ["idempotent", "transactional"])
@@ -135,6 +135,62 @@ def test_nor_does_it_after_the_input_was_created_again(new_members, topics):
         done = recover("replay", members[number].file, "--yes")
         assert "\n50 records were sent again" in done.text and "may duplicate" not in done.text, done
     members.assert_exactly_once(100)
+
+
+@pytest.mark.parametrize("count", [1, 2])
+def test_replay_sends_what_a_killed_member_has_committed_but_not_noted(new_members, topics, count):
+    members = new_members(count=count, partitions=1, settings={"group.leave.on.stop": "true"})
+    take_turn(members, 0, 60)
+    members.feed(60, first=60)
+    members.sent = 120
+    assert members[0].run(failpoint="transaction-after-commit:kill") == -9
+    if count == 2:
+        take_turn(members, 1, 10)
+    create_again(topics, *members.outputs, partitions=1)
+    for number in range(count):
+        done = recover("replay", members[number].file, "--yes")
+        assert done.code == 0 and ("may still be" in done.text) == (number < count - 1), done
+    members.feed(10, first=members.sent)
+    run_to_end(members)
+    members.assert_exactly_once(members.sent + 10)
+
+
+def test_replay_warns_of_what_it_cannot_make_right(new_job, topics):
+    job = make(new_job, "idempotent", inputs={"in": 2, "more": 2})
+    first, second = job.inputs
+    output, = job.outputs
+    job.feed(100)
+    run_to_end(job)
+    put_away(job.service)
+    assert recover("rebuild", job.service.file, "--yes").code == 0
+    job.feed(100, first=100)
+    run_to_end(job)
+    topics("delete_topics", topics=[output])
+    topics("create_topics", topics={output: {"partitions": 2, "configs": {"cleanup.policy": "compact"}}})
+
+    def shown(*settings):
+        return recover("replay", job.service.file, *(f"-X{setting}" for setting in settings)).text
+
+    text = shown()
+    assert f"{first}[0] begins at offset 25 in this ledger" in text and "was once" not in text, text
+    assert text.count("an older value of it may win") == 1, text
+    text = shown(f"input.topics={first}")
+    assert f"'{second}' was once copied to '{output}'" in text and "may win" not in text, text
+    assert f"'{first}' was once copied with another" in shown("output.partitioner=key")
+
+
+def test_after_replay_a_compacted_output_without_the_batch_in_doubt_needs_no_decision(new_job, topics):
+    job = make(new_job, "idempotent")
+    output, = job.outputs
+    job.feed(50, style="plain")
+    run_to_end(job)
+    job.feed(250, first=50, style="plain")
+    assert job.service.run(failpoint="deliver-last-acked:kill") == -9
+    topics("delete_topics", topics=[output])
+    topics("create_topics", topics={output: {"partitions": 2, "configs": {"cleanup.policy": "compact"}}})
+    done = recover("replay", job.service.file, "--yes")
+    assert "done: start the service" in done.text and "in this ledger" not in done.text, done
+    finish(job, 300)
 
 
 def test_replay_waits_for_no_records_past_the_end_of_an_input(new_job, topics):
@@ -361,7 +417,7 @@ def test_what_a_running_job_lost_in_mid_batch_is_sent_again(new_job, topics, mod
     assert result["missing"] == result["doubled"] == 0 and result["out"] == 30_300, result
 
 
-@pytest.mark.parametrize("policy, again", [("delete", 80), ("compact", 100)])
+@pytest.mark.parametrize("policy, again", [("delete", 80), ("compact", 90)])
 def test_what_the_batch_has_sent_after_the_loss_stays_last_in_a_compacted_output(new_job, topics, policy, again):
     job = make(new_job, "idempotent", inputs={"in": 1}, outputs={"out": 1})
     output, = job.outputs
@@ -372,15 +428,16 @@ def test_what_the_batch_has_sent_after_the_loss_stays_last_in_a_compacted_output
     sent = fetch_all(topics, output)
     topics("delete_topics", topics=[output])
     topics("create_topics", topics={output: {"partitions": 1, "configs": {"cleanup.policy": policy}}})
-    topics("produce", records=sent[80:])
+    topics("produce", records=sent[80:90])
     refuse_to_run(job, "has lost records")
-    follow(job.service, "replay")
+    assert ("--assume missing" in follow(job.service, "replay").text) == (policy == "compact")
     if policy == "compact":     # the marker of replay's transaction looks like a compacted record
         refuse_to_run(job, "resolve")
+        assert "gives up 10 offsets, and at most 1 records" in recover("resolve", job.service.file).text
         assert recover("resolve", job.service.file, "--assume", "missing", "--yes").code == 0
     run_to_end(job)
-    found = fetch_all(topics, output)
-    assert [record["value"] for record in found] == [record["value"] for record in sent[80:] + sent[:again]]
+    found, wanted = fetch_all(topics, output), sent[80:90] + sent[:again] + sent[90:]
+    assert [record["value"] for record in found] == [record["value"] for record in wanted]
 
 
 @pytest.mark.skipif(not PATCHED, reason="it waits for them, and ends with 75 (partition-gone.patch)")

@@ -1,0 +1,122 @@
+/* What replay can't make right, or can't know: it says so, and goes on. */
+#include "recover/replay.h"
+
+#include <string.h>
+
+static bool begins_topic(const struct survey_side *side, size_t index)
+{
+    return index == 0 || strcmp(side->items[index].topic, side->items[index - 1].topic) != 0;
+}
+
+/* Offsets that the job may have copied, before and after those that are looked through. */
+static void warn_of_offsets(const struct replay *replay, size_t index)
+{
+    struct survey *survey = replay->survey;
+    const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
+    const struct survey_partition *input = &survey->partitions[SIDE_INPUTS].items[index];
+    const struct ledger_beginning *began = &replay->beginnings[index];
+    int64_t until = replay_settled_until(replay, index);
+    bool has_none_left = false;
+    char from[NUMBER_SIZE];
+    char last[NUMBER_SIZE];
+
+    for (size_t o = 0; o < outputs->count; o++) {
+        has_none_left |=
+            replay_reaches(replay, index, o) && replay_gap(replay, index, o)->last < began->offset;
+    }
+    if (began->after_batch != 0) {
+        answer_add(&survey->answer,
+                   "%s[%d] went back to a lower offset, as a topic that is created again does. "
+                   "What was copied before that isn't sent again.",
+                   input->topic, (int)input->partition);
+    } else if (has_none_left && began->offset > input->log[OFFSET_LOG_START]) {
+        answer_add(&survey->answer,
+                   "%s[%d] begins at offset %s in this ledger. If another one has copied earlier "
+                   "records, this call doesn't send them.",
+                   input->topic, (int)input->partition, text_number(began->offset, from));
+    }
+    if (survey->config->group_share && input->mark.offset > until) {
+        answer_add(&survey->answer,
+                   "%s[%d] offsets %s to %s may still be missing: the group has passed them, but "
+                   "this ledger hasn't. Repeat it with each ledger.",
+                   input->topic, (int)input->partition, text_number(until, from),
+                   text_number(input->mark.offset - 1, last));
+    }
+}
+
+/* Records are sent by today's settings. The ledger knows the former ones. */
+static bool warn_of_settings(const struct replay *replay, const char *input,
+                             const struct survey_partition *output, struct err *err)
+{
+    struct survey *survey = replay->survey;
+    const struct definition *today = &replay->definition;
+    int at = definition_find_input(today, input);
+    const struct definition_output *to = at < 0 ? NULL : &today->outputs[today->inputs[at].output];
+    bool is = false;
+
+    if (to == NULL || strcmp(to->topic, output->topic) != 0) {
+        if (!ledger_was_copied_to(survey->ledger, input, output->topic, &is, err)) {
+            return false;
+        }
+        if (is) {
+            answer_add(&survey->answer,
+                       "'%s' was once copied to '%s', but isn't now (input.topics, output.topic): "
+                       "its records aren't sent again.",
+                       input, output->topic);
+        }
+        return true;
+    }
+    if (!ledger_was_copied_otherwise(survey->ledger, input, to, today->partitioner, &is, err)) {
+        return false;
+    }
+    if (is) {
+        answer_add(&survey->answer,
+                   "'%s' was once copied with another output.topic, output.partitioner or number "
+                   "of partitions. If the loss reaches back to that time, records may stay "
+                   "missing, or be duplicated.",
+                   input);
+    }
+    return true;
+}
+
+/* Input partitions are read side by side, not batch by batch. */
+static void warn_of_order(const struct replay *replay)
+{
+    struct survey *survey = replay->survey;
+    const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
+    bool is_told = false;
+
+    for (size_t o = 0; o < outputs->count; o++) {
+        size_t sources = 0;
+
+        for (size_t i = 0; i < survey->partitions[SIDE_INPUTS].count; i++) {
+            sources += replay_reaches(replay, i, o) ? 1 : 0;
+        }
+        is_told &= !begins_topic(outputs, o);
+        if (sources > 1 && replay_is_compacted(&outputs->items[o]) && !is_told) {
+            is_told = true;
+            answer_add(&survey->answer,
+                       "'%s' is compacted. If a key is in several input partitions, an older "
+                       "value of it may win: only each partition's own order is kept.",
+                       outputs->items[o].topic);
+        }
+    }
+}
+
+bool replay_warn(const struct replay *replay, struct err *err)
+{
+    const struct survey_side *inputs = &replay->survey->partitions[SIDE_INPUTS];
+    const struct survey_side *outputs = &replay->survey->partitions[SIDE_OUTPUTS];
+
+    for (size_t i = 0; i < inputs->count; i++) {
+        for (size_t o = 0; begins_topic(inputs, i) && o < outputs->count; o++) {
+            if (begins_topic(outputs, o) &&
+                !warn_of_settings(replay, inputs->items[i].topic, &outputs->items[o], err)) {
+                return false;
+            }
+        }
+        warn_of_offsets(replay, i);
+    }
+    warn_of_order(replay);
+    return true;
+}
