@@ -107,9 +107,30 @@ run_it() {
     [[ $complaints == *"newer version (schema 99"* ]]
 }
 
+@test "a later --assume overrides with a warning, unless each stands beside its own records" {
+    make_ledger job.db
+    printf '%s\n' 'job.name = orders' 'ledger.path = job.db' 'bootstrap.servers = 127.0.0.1:1' \
+        'input.topics = a' 'output.topic = b' >job.conf
+    run_it resolve --assume missing job.conf
+    [ "$status" -eq 0 ]
+    [ -z "$complaints" ]
+    for line in "--assume delivered --assume missing" "--output b[0] --assume delivered --assume missing --output b[1]"; do
+        run_it resolve $line job.conf
+        [ "$status" -eq 0 ]
+        [[ $complaints == "warning: the later --assume holds for the whole call: missing" ]]
+    done
+    for line in "resolve --assume delivered --output b[0] --assume missing --output b[1]" \
+        "resolve --output b[0] --assume delivered --output b[1] --assume missing" \
+        "retry --assume delivered --record a[0]:1 --assume missing --record a[0]:2"; do
+        run_it $line job.conf
+        [ "$status" -eq 64 ]
+        [[ $complaints == *"give the other in a second call"* ]]
+    done
+}
+
 @test "bad usage exits with 64, help and version with 0" {
     for line in "" "nothing" "verify" "verify a b" "audit" "audit a b" "audit --yes a" "audit --from-batch 0 a" "status --nothing a" "verify --yes a" "backup a" "backup a b c" \
-        "backup --yes a b" "reconcile a b c" "rebuild a b c" "resolve a b c" "skip a" "skip --record a[0]:1 a" "skip --record a:1 --reason x a" "skip --to-end a" "skip --to-end --to a[0]=1 --reason x a" "skip --to-end --record a[0]:1 --reason x a" "skip --to a[0]=1 --input a --reason x a" "skip --to-end --input a --input b --reason x a" "rewind --to-end a" "rewind a" "rewind --to-batch 2 --to a[0]=1 a" "rewind --to a[0]:1 a" "rewind --to-time noon a" "rewind --to-cut --to-batch 1 a" "retry" "retry --record a:1 a" "restart-from-beginning" "restart-from-beginning --to a[0]=1 a" "accept-loss" "accept-loss a b" "replay" "forget a" "forget --input x" "reconcile --assume missing a" "resolve --assume so a" "resolve --assume missing --assume delivered a" "translate a" "translate --group x" "translate --group= a" "mend" "mend a b" "mend --assume missing a"; do
+        "backup --yes a b" "reconcile a b c" "rebuild a b c" "resolve a b c" "skip a" "skip --record a[0]:1 a" "skip --record a:1 --reason x a" "skip --to-end a" "skip --to-end --to a[0]=1 --reason x a" "skip --to-end --record a[0]:1 --reason x a" "skip --to a[0]=1 --input a --reason x a" "skip --to-end --input a --input b --reason x a" "rewind --to-end a" "rewind a" "rewind --to-batch 2 --to a[0]=1 a" "rewind --to a[0]:1 a" "rewind --to-time noon a" "rewind --to-cut --to-batch 1 a" "retry" "retry --record a:1 a" "restart-from-beginning" "restart-from-beginning --to a[0]=1 a" "accept-loss" "accept-loss a b" "replay" "forget a" "forget --input x" "reconcile --assume missing a" "resolve --assume so a" "translate a" "translate --group x" "translate --group= a" "mend" "mend a b" "mend --assume missing a"; do
         run_it $line
         [ "$status" -eq 64 ]
         [ -n "$complaints" ]

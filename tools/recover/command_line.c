@@ -129,7 +129,8 @@ enum { OPTION_COUNT = sizeof(OPTIONS) / sizeof(OPTIONS[0]) };
 struct parsing {
     const struct command_line_usage *usage;
     struct command_line *line;
-    bool repeats_topics; /* -t was given twice */
+    bool repeats_topics;        /* -t was given twice */
+    size_t named_before_assume; /* how many --output and --record precede the first --assume */
 };
 
 static void take_argument(struct argp_state *state, const struct parsing *parsing, char *text)
@@ -148,9 +149,14 @@ static void take_argument(struct argp_state *state, const struct parsing *parsin
     }
 }
 
-static void take_assumption(struct argp_state *state, const char *word, struct command_line *line)
+/* A script may override its own --assume. But with an --output or --record between the two, each is
+ * meant for its own records, and the last one would lose or duplicate those of the first. */
+static void take_assumption(struct argp_state *state, const char *word)
 {
-    enum assumption before = line->assume;
+    struct parsing *parsing = state->input;
+    struct command_line *line = parsing->line;
+    const enum assumption before = line->assume;
+    const size_t named = line->output_count + line->offset_count;
 
     if (strcmp(word, "delivered") == 0) {
         line->assume = ASSUME_DELIVERED;
@@ -159,8 +165,12 @@ static void take_assumption(struct argp_state *state, const char *word, struct c
     } else {
         argp_error(state, "--assume takes 'delivered' or 'missing', not '%s'", word);
     }
-    if (before != ASSUME_NOTHING && before != line->assume) {
+    if (before == ASSUME_NOTHING) {
+        parsing->named_before_assume = named;
+    } else if (before != line->assume && named > parsing->named_before_assume) {
         argp_error(state, "one --assume holds for the whole call; give the other in a second call");
+    } else if (before != line->assume) {
+        fprintf(stderr, "warning: the later --assume holds for the whole call: %s\n", word);
     }
 }
 
@@ -407,7 +417,7 @@ static error_t parse_command(int key, char *text, struct argp_state *state)
         line->yes = true;
         return 0;
     case 'a':
-        take_assumption(state, text, line);
+        take_assumption(state, text);
         return 0;
     case 'i':
         if (line->input != NULL && (parsing->usage->takes & TAKES_JUMP) != 0) {
