@@ -114,7 +114,8 @@ run_it() {
     run_it resolve --assume missing job.conf
     [ "$status" -eq 0 ]
     [ -z "$complaints" ]
-    for line in "--assume delivered --assume missing" "--output b[0] --assume delivered --assume missing --output b[1]"; do
+    for line in "--assume delivered --assume missing" "--assume delivered --output b[0] --assume missing" \
+        "--output b[0] --assume delivered --assume missing --output b[1]"; do
         run_it resolve $line job.conf
         [ "$status" -eq 0 ]
         [[ $complaints == "warning: the later --assume holds for the whole call: missing" ]]

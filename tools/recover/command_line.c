@@ -1,14 +1,10 @@
 /* argp parses the command line; a command's usage says which options there are. */
 #include "recover/command_line.h"
 
-#include "base/advice.h"
-#include "base/log.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "config/config.h"
 #include "config/config_time.h"
 #include "commands.h"
-#include "connect/connect.h"
 #include "recover/as_service.h"
 
 #include <argp.h>
@@ -18,7 +14,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 /* Options without a short name. */
 enum {
@@ -129,8 +124,10 @@ enum { OPTION_COUNT = sizeof(OPTIONS) / sizeof(OPTIONS[0]) };
 struct parsing {
     const struct command_line_usage *usage;
     struct command_line *line;
-    bool repeats_topics;        /* -t was given twice */
-    size_t named_before_assume; /* how many --output and --record precede the first --assume */
+    bool repeats_topics;  /* -t was given twice */
+    const char *override; /* an --assume that contradicts an earlier one; NULL = none */
+    /* how many --output and --record precede the first --assume, and stand between the two */
+    size_t named_before, named_between;
 };
 
 static void take_argument(struct argp_state *state, const struct parsing *parsing, char *text)
@@ -149,14 +146,16 @@ static void take_argument(struct argp_state *state, const struct parsing *parsin
     }
 }
 
-/* A script may override its own --assume. But with an --output or --record between the two, each is
- * meant for its own records, and the last one would lose or duplicate those of the first. */
+static size_t count_named(const struct command_line *line)
+{
+    return line->output_count + line->offset_count;
+}
+
 static void take_assumption(struct argp_state *state, const char *word)
 {
     struct parsing *parsing = state->input;
     struct command_line *line = parsing->line;
     const enum assumption before = line->assume;
-    const size_t named = line->output_count + line->offset_count;
 
     if (strcmp(word, "delivered") == 0) {
         line->assume = ASSUME_DELIVERED;
@@ -166,11 +165,22 @@ static void take_assumption(struct argp_state *state, const char *word)
         argp_error(state, "--assume takes 'delivered' or 'missing', not '%s'", word);
     }
     if (before == ASSUME_NOTHING) {
-        parsing->named_before_assume = named;
-    } else if (before != line->assume && named > parsing->named_before_assume) {
-        argp_error(state, "one --assume holds for the whole call; give the other in a second call");
+        parsing->named_before = count_named(line);
     } else if (before != line->assume) {
-        fprintf(stderr, "warning: the later --assume holds for the whole call: %s\n", word);
+        parsing->override = word;
+        parsing->named_between = count_named(line) - parsing->named_before;
+    }
+}
+
+/* A script may override its own --assume. But if each of the two has its own --output or --record,
+ * the last one would lose or duplicate the records that the first was meant for. */
+static void check_override(struct argp_state *state, const struct parsing *parsing)
+{
+    if (parsing->named_between > 0 && parsing->named_between < count_named(parsing->line)) {
+        argp_error(state, "one --assume holds for the whole call; give the other in a second call");
+    } else if (parsing->override != NULL) {
+        fprintf(stderr, "warning: the later --assume holds for the whole call: %s\n",
+                parsing->override);
     }
 }
 
@@ -468,6 +478,7 @@ static error_t parse_command(int key, char *text, struct argp_state *state)
     case ARGP_KEY_END:
         resolve_flags(state, parsing);
         check_all_there(state, parsing->usage, line);
+        check_override(state, parsing);
         return 0;
     default:
         return parse_more(key, text, state);
@@ -500,107 +511,4 @@ void command_line_parse(int argc, char **argv, const struct command_line_usage *
                                       .wait_ms = (int64_t)WAIT_S * 1000};
     commands_parse(&argp, argc, argv, &parsing);
     as_service(argc, argv, line_out);
-}
-
-/* Tells a ledger from a file of settings by its first bytes. */
-static bool is_database(const char *path, bool *is_out, struct err *err)
-{
-    char head[TEXT_DATABASE_HEAD];
-    FILE *file = fopen(path, "r");
-
-    if (file == NULL) {
-        return err_set(err, ERR_LEDGER, errno, "%s: %s", path, strerror(errno));
-    }
-    *is_out = text_is_database(head, fread(head, 1, sizeof(head), file));
-    fclose(file);
-    return true;
-}
-
-bool command_line_finds(const char *ledger_path, struct err *err)
-{
-    return ledger_path[0] == '/' || access(ledger_path, F_OK) == 0 ||
-           err_set(err, ERR_LEDGER, errno,
-                   "ledger %s isn't here: ledger.path is relative, so call this in the job's "
-                   "working directory",
-                   ledger_path);
-}
-
-static void print_error(const struct err *err)
-{
-    fprintf(stderr, "oncesink-recover: %s\n", err->text);
-}
-
-bool command_line_configure(const struct command_line *line, struct config *config, struct err *err)
-{
-    bool ok;
-
-    log_set_level(LOG_ERROR); /* the command's answer says what matters */
-    config->report = print_error;
-    config->sink_name = connect_our_name;
-    ok = config_flags_read(config, line->file, &line->flags, err);
-    for (size_t i = 0; ok && i < line->setting_count; i++) {
-        const char *setting = line->settings[i];
-        char *name = mem_print("%.*s", (int)strcspn(setting, "="), setting);
-
-        ok = config_set(config, name, setting + strlen(name) + 1, "--set", err);
-        free(name);
-    }
-    ok = ok && (line->ledger == NULL ||
-                config_set(config, "ledger.path", line->ledger, "the command line", err));
-    /* The user is in the right folder. */
-    advice_set_job(line->file, config->flags, config->options, false);
-    return ok && config_flags_imply(config, err);
-}
-
-bool command_line_settings(const struct command_line *line, struct config **config_out,
-                           struct err *err)
-{
-    bool is_ledger = false;
-
-    *config_out = NULL;
-    if (line->file != NULL && !is_database(line->file, &is_ledger, err)) {
-        return false;
-    }
-    if (is_ledger) {
-        advice_set_ledger(line->file);
-        if (line->flags.brokers != NULL || line->flags.topics != NULL ||
-            line->flags.table != NULL) {
-            return err_set(err, ERR_USAGE, 0,
-                           "%s is a ledger: leave out either it, or -b, -t and --table",
-                           line->file);
-        }
-        return line->setting_count == 0 ||
-               err_set(err, ERR_USAGE, 0, "--set needs the job's settings, but %s is a ledger",
-                       line->file);
-    }
-    *config_out = config_new();
-    return command_line_configure(line, *config_out, err) && config_finish(*config_out, 0, err) &&
-           command_line_finds((*config_out)->ledger_path, err);
-}
-
-bool command_line_ledger(const struct command_line *line, char **path_out, struct err *err)
-{
-    struct config *config;
-    bool ok = command_line_settings(line, &config, err);
-
-    if (ok) {
-        *path_out = mem_text(config == NULL ? line->file : config->ledger_path);
-    }
-    config_free(config);
-    return ok;
-}
-
-char *command_line_absolute(const char *path)
-{
-    char *here = path[0] == '/' ? NULL : getcwd(NULL, 0);
-    char *absolute = here == NULL ? mem_text(path) : mem_print("%s/%s", here, path);
-
-    free(here);
-    return absolute;
-}
-
-int command_line_failed(const struct err *err)
-{
-    print_error(err);
-    return err_exit_code(err->kind);
 }
