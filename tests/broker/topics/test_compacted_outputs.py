@@ -24,10 +24,11 @@ def text(word):
     return base64.b64encode(str(word).encode()).decode()
 
 
-def die_and_be_compacted(peer, tidy, new_job, **how):
+def die_and_be_compacted(peer, tidy, new_job, policy="compact", **how):
     """A batch of which a part was delivered, and then compaction has deleted some of that."""
     at = peer.at(tidy.bootstrap)
-    job = new_job(at=at, outputs={"out": 1}, configs={"out": COMPACTED}, settings={"batch.max.records": 0}, **how)
+    job = new_job(at=at, outputs={"out": 1}, configs={"out": {**COMPACTED, "cleanup.policy": policy}},
+                  settings={"batch.max.records": 0}, **how)
     now_ms = int(time.time() * 1000)
     for first in range(0, COUNT, 500):
         at("produce", records=[{"topic": topic, "partition": 0, "key": text(number % KEYS), "value": text(number),
@@ -71,6 +72,18 @@ def test_with_several_input_partitions_a_person_decides(peer, tidy, new_job, ass
     run_to_end(job)
     after, = job.output_ends().values()
     assert after >= 2 * COUNT if assume == "missing" else after == before
+
+
+def test_a_person_also_decides_if_the_log_has_lost_its_beginning_too(peer, tidy, new_job):
+    job = die_and_be_compacted(peer, tidy, new_job, "compact,delete", inputs={"a": 1, "b": 1})
+    output, = job.outputs
+    before, = job.output_ends().values()
+    job.topics("delete_records", before={output: {0: 1}})
+    assert recover("resolve", job.service.file, "--yes").code == 64
+    assert f"as in '{output}[0]'" in recover("resolve", job.service.file, "--output", output).complaint
+    assert recover("resolve", job.service.file, "--assume", "delivered", "--yes").code == 0
+    run_to_end(job)
+    assert [*job.output_ends().values()] == [before]
 
 
 def test_gaps_in_a_partition_that_the_batch_does_not_reach_stop_nothing(peer, tidy, new_job):
