@@ -15,6 +15,7 @@
 #include "core/keeper_ledger.h"
 #include "core/ownership.h"
 #include "core/topics.h"
+#include "parts/lost/lost.h"
 #include "protocol/takeover.h"
 
 #include <inttypes.h>
@@ -362,6 +363,9 @@ static bool resume_adopt(const struct resume *resume, struct err *err)
     }
     if (active->phase != PHASE_IN_DOUBT) {
         return true; /* planned a moment ago: nothing can be there */
+    }
+    if (!lost_check_in_doubt(recovery->topics, batch, newest != NULL, err)) {
+        return false;
     }
     active_batch_move(active, MOVE_READ_BACK);
     if (active->complete) {

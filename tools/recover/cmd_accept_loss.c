@@ -36,6 +36,24 @@ static const struct command_line_usage USAGE = {
     .takes = TAKES_YES,
 };
 
+/* ---- outputs ---- */
+
+/* The ledger's offsets don't show what only the group's mark knows. */
+static bool find_outputs(struct survey *survey, struct losses *losses, struct err *err)
+{
+    if (!losses_find(survey, losses, "The job goes on without these records.", err)) {
+        return false;
+    }
+    if (survey->partitions[SIDE_OUTPUTS].count > 0 && survey->in_doubt &&
+        survey->batch.definition.delivery == DELIVERY_TRANSACTIONAL) {
+        answer_add(&survey->answer,
+                   "If batch %" PRId64 " has committed records there, they aren't sent again "
+                   "either.",
+                   survey->batch.number);
+    }
+    return true;
+}
+
 /* ---- inputs ---- */
 
 /* NULL: no staged batch has read the partition. */
@@ -138,9 +156,8 @@ static bool put_losses(const struct survey *survey, const struct losses *of_outp
 bool run_accept_loss(struct survey *survey, struct err *err)
 {
     struct losses losses = {0};
-    bool ok = losses_find(survey, &losses, "The job goes on without these records.", err) &&
-              find_inputs(survey, err) && find_batches(survey, err) &&
-              (!survey->line.yes || put_losses(survey, &losses, err));
+    bool ok = find_outputs(survey, &losses, err) && find_inputs(survey, err) &&
+              find_batches(survey, err) && (!survey->line.yes || put_losses(survey, &losses, err));
 
     free(losses.items);
     if (ok) {

@@ -22,6 +22,7 @@
 #include "base/mem.h"
 #include "kafka/record_headers.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -224,6 +225,10 @@ static void judge_gap(struct replay *replay, size_t input_index, size_t output_i
     if (input->is_other) {
         why = "the input was created again, too. After forget, the job copies the new topic";
         goes_on = gap->until;
+    } else if (ledger_identity(survey->ledger)->settled == 0) {
+        why = "the job hasn't settled its first batch. restart-from-beginning sends all records "
+              "again, to each output";
+        goes_on = gap->until;
     } else if (gap->last < began && !output->is_other && !replay->losses.moved &&
                output->log[OFFSET_LOG_START] > 0) {
         why = "the output has lost its beginning, too, so nothing tells what is missing";
@@ -289,6 +294,27 @@ static bool is_known(const void *arg, const struct survey_partition *partition)
     return partition->input != NULL;
 }
 
+/* An older ledger would send too little, and then take the loss for mended. */
+static bool check_ledger(const struct survey *survey, struct err *err)
+{
+    const struct ledger_identity *identity = ledger_identity(survey->ledger);
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+
+    for (size_t i = 0; !survey->config->group_share && i < inputs->count; i++) {
+        const struct group_offset *mark = &inputs->items[i].mark;
+
+        if (mark->ours && strcmp(mark->text.uuid, identity->uuid) == 0 &&
+            mark->text.batch > identity->batch) {
+            return err_set(err, ERR_DECISION, 0,
+                           "the ledger is stale: group '%s' carries its mark of batch %" PRId64
+                           ". Use the newest ledger, or bring this one up to date first: %s",
+                           survey->config->group_id, mark->text.batch,
+                           advice_command("reconcile").text);
+        }
+    }
+    return true;
+}
+
 /* What an earlier call has sent again is there again, so its work isn't repeated. */
 static bool find_gaps(struct replay *replay, struct err *err)
 {
@@ -311,7 +337,8 @@ static bool find_gaps(struct replay *replay, struct err *err)
     }
     /* The marks come first: what a member commits after them is in no gap. */
     if (!ok || !survey_ask_skipped(survey, err) || !survey_ask_marks(survey, OFFSETS_STABLE, err) ||
-        !read_outputs(replay, err) || !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
+        !check_ledger(survey, err) || !read_outputs(replay, err) ||
+        !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
         !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err)) {
         return false;
     }
@@ -361,16 +388,16 @@ static bool has_later(const struct replay *replay, size_t output)
     return has;
 }
 
-/* The outputs' places move past what was sent, so that its loss would be noticed, too. But a batch
- * in doubt is read back from where the log was cut. In a compacted output that reading would take
- * our transaction's marker for a deleted record, so its place moves unless it has the batch. */
+/* The outputs' places move past what was sent, so that its loss would be noticed, too. But a place
+ * stays below the records of the batch in doubt, which the next start may read back. In a compacted
+ * output that reading takes our transaction's marker for a deleted record. */
 static bool pass_sent(const struct replay *replay, struct err *err)
 {
     struct survey *survey = replay->survey;
     const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
+    const struct definition *in_doubt = &survey->batch.definition;
 
-    if (survey->in_doubt && (survey->batch.definition.delivery == DELIVERY_TRANSACTIONAL ||
-                             survey->batch.definition.provenance != PROVENANCE_HEADERS)) {
+    if (survey->in_doubt && in_doubt->provenance != PROVENANCE_HEADERS) {
         return true;
     }
     /* The marker is written after the commit's answer. */
@@ -379,11 +406,12 @@ static bool pass_sent(const struct replay *replay, struct err *err)
         return false;
     }
     for (size_t i = 0; i < outputs->count; i++) {
-        const struct survey_partition *output = &outputs->items[i];
+        struct survey_partition *output = &outputs->items[i];
+        bool has_batch = has_later(replay, i) || output->to < replay->losses.items[i].found_offset;
 
-        if (!survey->in_doubt || (replay_is_compacted(output) && !has_later(replay, i))) {
-            replay->losses.items[i].found_offset = output->log[OFFSET_LOG_END];
-        } else if (replay_is_compacted(output)) {
+        if (!has_batch) {
+            output->to = output->log[OFFSET_LOG_END];
+        } else if (replay_is_compacted(output) && in_doubt->delivery != DELIVERY_TRANSACTIONAL) {
             answer_add(&survey->answer, "If the next start asks for resolve, the answer is: %s",
                        advice_command("resolve --assume missing --output %s[%d]", output->topic,
                                       (int)output->partition)

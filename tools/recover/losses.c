@@ -82,6 +82,17 @@ static void add_other_partitions(const struct survey_side *outputs, bool moved)
     }
 }
 
+/* The place moves back to the cut. It never moves forward past records of the batch in doubt: the
+ * next start must read those back, or it would send them again. */
+static int64_t place_after(const struct survey *survey, const struct survey_partition *partition)
+{
+    if (survey->in_doubt && partition->output != NULL &&
+        partition->output->next_offset < partition->from) {
+        return partition->output->next_offset;
+    }
+    return partition->from;
+}
+
 static void losses_list(struct survey *survey, const struct stored_losses *stored,
                         struct losses *losses, const char *what_next)
 {
@@ -92,11 +103,12 @@ static void losses_list(struct survey *survey, const struct stored_losses *store
     survey_keep(survey, SIDE_OUTPUTS, is_lost, NULL);
     losses->items = mem_array(outputs->count, sizeof(*losses->items));
     for (size_t i = 0; i < outputs->count; i++) {
-        const struct survey_partition *partition = &outputs->items[i];
+        struct survey_partition *partition = &outputs->items[i];
         const struct ledger_loss *met = find_stored(stored, partition);
         struct ledger_loss *loss = &losses->items[i];
         const char *how = partition->is_other ? "was created again, without" : "has lost";
 
+        partition->to = place_after(survey, partition);
         if (met != NULL && met->is_aborted && met->found_offset == partition->from) {
             *loss = *met;
             answer_add(&survey->answer,
@@ -159,8 +171,7 @@ bool losses_accept(const struct survey *survey, const struct losses *losses, str
     bool ok = true;
 
     for (size_t i = 0; ok && i < outputs->count; i++) {
-        const struct ledger_output row =
-            survey_output(&outputs->items[i], losses->items[i].found_offset);
+        const struct ledger_output row = survey_output(&outputs->items[i], outputs->items[i].to);
 
         ok = ledger_output_put(survey->ledger, &row, err) &&
              ledger_loss_drop(survey->ledger, &losses->items[i], err);

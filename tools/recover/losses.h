@@ -14,12 +14,12 @@ struct losses {
 };
 
 /* Opens the ledger, and keeps the outputs that have lost records: what the job has stored, and what
- * it would meet at the next start. Adds a sentence for each to the answer; `what_next` is what
- * becomes of the records. ERR_DECISION: such an output isn't there now. */
+ * it would meet at the next start. Sets their `to`. Adds a sentence for each to the answer;
+ * `what_next` is what becomes of the records. ERR_DECISION: such an output isn't there now. */
 MUST_CHECK bool losses_find(struct survey *survey, struct losses *losses, const char *what_next,
                             struct err *err);
 
-/* [txn] The job goes on from what is there now. The answer becomes events. */
+/* [txn] The job goes on from what is there now: each place is `to`. The answer becomes events. */
 MUST_CHECK bool losses_accept(const struct survey *survey, const struct losses *losses,
                               struct err *err);
 

@@ -42,7 +42,7 @@ struct survey_partition {
     int64_t log[OFFSET_AT_TIME + 1]; /* survey_ask_log */
     struct group_offset mark;        /* survey_ask_marks */
     int64_t from, until;             /* the records to read: survey_read */
-    int64_t to;    /* the next offset that the command gives to the input; −1 = none */
+    int64_t to;    /* the next offset or the place that the command gives it; −1 = none */
     int64_t began; /* survey_follow_database, survey_ask_first: as the ledger's began_offset */
     void *own;     /* the command's; NULL at first */
 };

@@ -3,12 +3,14 @@
 
 #include "base/advice.h"
 #include "base/log.h"
+#include "base/mem.h"
 #include "core/topics_outputs.h"
 #include "parts/clusters/clusters.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 /* ---- what an output may lose ---- */
 
@@ -111,6 +113,75 @@ bool lost_refuse_aborted(const struct topics *topics, const struct ledger_output
 
     return lost_store(topics, output->topic, &loss, err) && lost_tell(topics, &loss, err);
 }
+
+/* ---- commits that only the mark knows ---- */
+
+/* The plan has the id of the topic that the batch went to. The ledger's row has today's id once a
+ * person has decided, or if nothing was committed to the former topic. */
+static bool is_created_again(const struct topics *topics, const struct definition *plan,
+                             const struct ledger_outputs *rows, const struct output *output)
+{
+    const struct topic_info *info =
+        topic_sides_find(&topics->metadata, SIDE_OUTPUTS, output->topic);
+    int planned = definition_find_output(plan, output->topic);
+    int64_t row = ledger_outputs_find(rows, output->topic, output->partition);
+
+    if (!output->reached || output->next != 0 || info == NULL || planned < 0 || row < 0) {
+        return false;
+    }
+    return info->topic_id[0] != '\0' && plan->outputs[planned].topic_id[0] != '\0' &&
+           strcmp(info->topic_id, plan->outputs[planned].topic_id) != 0 &&
+           strcmp(info->topic_id, rows->items[row].topic_id) != 0;
+}
+
+struct lost_outputs {
+    const struct topics *topics;
+    const struct output **items;
+    size_t count;
+};
+
+static bool store_new_ids(void *arg, struct err *err)
+{
+    const struct lost_outputs *outputs = arg;
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < outputs->count; i++) {
+        ok = topics_outputs_store_one(outputs->topics, outputs->items[i], err);
+    }
+    return ok;
+}
+
+bool lost_check_in_doubt(const struct topics *topics, const struct batch *batch, bool has_committed,
+                         struct err *err)
+{
+    struct lost_outputs found = {.topics = topics};
+    struct ledger_outputs rows;
+    bool ok = true;
+
+    if (!ledger_outputs_load(topics->runtime->ledger, &rows, err)) {
+        return false;
+    }
+    found.items = mem_array(topics->outputs.count, sizeof(const struct output *));
+    for (size_t i = 0; i < topics->outputs.count; i++) {
+        if (is_created_again(topics, &batch->definition, &rows, &topics->outputs.items[i])) {
+            found.items[found.count++] = &topics->outputs.items[i];
+        }
+    }
+    if (!has_committed && found.count > 0) {
+        ok = runtime_transaction(topics->runtime, store_new_ids, &found, err);
+    }
+    for (size_t i = 0; has_committed && i < found.count; i++) {
+        struct output output = *found.items[i];
+
+        output.next = 1; /* at least: nothing tells how many records it had */
+        ok = lost_refuse(topics, &output, 0, err);
+    }
+    free(found.items);
+    ledger_outputs_deinit(&rows);
+    return ok;
+}
+
+/* ---- the decision ---- */
 
 bool lost_check_decided(const struct topics *topics, struct err *err)
 {

@@ -28,6 +28,11 @@ bool lost_refuse(const struct topics *topics, const struct output *output, int64
 bool lost_refuse_aborted(const struct topics *topics, const struct ledger_output *output,
                          struct err *err);
 
+/* For a transactional batch in doubt, and outputs of which the ledger knows no record. If such a
+ * topic was created again, it has lost what the batch has committed: the same error. */
+MUST_CHECK bool lost_check_in_doubt(const struct topics *topics, const struct batch *batch,
+                                    bool has_committed, struct err *err);
+
 /* At the start: ERR_DECISION, with the same words, while a loss waits for its decision. */
 MUST_CHECK bool lost_check_decided(const struct topics *topics, struct err *err);
 

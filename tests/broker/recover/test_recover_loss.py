@@ -14,7 +14,8 @@ from job import Job
 from kafka import java
 from members import Members
 from proxy import Api, delay
-from recover import finish, follow, kill_in_mid_batch, put_away, recover, refuse_to_run, refused, run_to_end
+from recover import (copy_of, finish, follow, kill_in_mid_batch, put_away, put_back, recover, refuse_to_run, refused,
+                     run_to_end)
 from service import PATCHED, wait_until
 
 MODES = pytest.mark.parametrize("mode", ["idempotent", "transactional"])
@@ -279,6 +280,121 @@ def test_before_a_batch_in_doubt_is_finished_the_rest_is_sent_again(new_job, top
     job.feed(100, first=3300)       # the next batch finds no further loss
     follow(job.service, "replay")
     finish(job, 3400)
+
+
+@MODES
+def test_a_second_loss_after_replay_is_noticed_with_a_batch_in_doubt(new_job, topics, mode):
+    job = make(new_job, mode)
+    job.feed(40)
+    run_to_end(job)
+    job.feed(100, first=40)
+    assert job.service.run(failpoint="settle-before-commit:kill") == -9
+    for _ in range(2):
+        create_again(topics, *job.outputs)
+        refuse_to_run(job, "has lost records")
+        shown = recover("accept-loss", job.service.file).text
+        assert ("batch 2 has committed" in shown) == (mode == "transactional"), shown
+        follow(job.service, "replay")
+    finish(job, 140)
+
+
+@pytest.mark.parametrize("command", ["accept-loss", "replay"])
+def test_the_batch_in_doubt_is_not_sent_again_below_the_cut(new_job, command):
+    """The loss is the one that the job stores if an unclean election takes only the batch's newest records."""
+    job = make(new_job, "idempotent", inputs={"in": 1}, outputs={"out": 1})
+    job.feed(300)
+    run_to_end(job)
+    job.feed(3000, first=300)
+    kill_in_mid_batch(job, 600)
+    end, = job.output_ends().values()
+    job.service.close_ledger()
+    with contextlib.closing(sqlite3.connect(job.service.ledger)) as ledger, ledger:
+        assert ledger.execute("SELECT next_offset FROM oncesink_output").fetchone()[0] < end
+        ledger.execute("INSERT INTO oncesink_loss (topic, partition, known_offset, found_offset, wall_ms) "
+                       "VALUES (?, 0, ?, ?, 0)", (*job.outputs, end + 20, end))
+    refuse_to_run(job, "has lost records")
+    follow(job.service, command)
+    finish(job, 3300)
+
+
+def test_the_loss_of_a_first_batch_that_only_the_mark_knows_stops_the_job(new_job, topics):
+    job = make(new_job, "transactional")
+    job.feed(100)
+    assert job.service.run(failpoint="settle-before-commit:kill") == -9
+    create_again(topics, *job.outputs)
+    refuse_to_run(job, "has lost records")
+    assert "restart-from-beginning" in refused("replay", job.service.file, "--yes")
+    assert recover("restart-from-beginning", job.service.file, "--yes").code == 0
+    finish(job, 100)
+
+
+@pytest.mark.parametrize("command, missing", [("accept-loss", 50), ("replay", 0)])
+def test_so_does_that_of_the_first_records_of_an_output(new_job, topics, command, missing):
+    job = make(new_job, "transactional", inputs={"a": 1, "b": 1}, outputs={"a-copy": 1, "b-copy": 1},
+               route="{topic}-copy")
+    first, second = job.inputs
+    job.feed(50, topics={first: [0]})
+    run_to_end(job)
+    job.feed(50, first=50, topics={second: [0]})
+    assert job.service.run(failpoint="settle-before-commit:kill") == -9
+    create_again(topics, f"{second}-copy", partitions=1)
+    refuse_to_run(job, f"'{second}-copy'[0] has lost records")
+    follow(job.service, command)
+    run_to_end(job)
+    assert [len(fetch_all(topics, f"{topic}-copy")) for topic in job.inputs] == [50, 50 - missing]
+
+
+def test_an_output_that_was_created_again_before_the_first_commit_has_lost_nothing(new_job, topics):
+    job = make(new_job, "transactional")
+    job.feed(100)
+    assert job.service.run(failpoint="deliver-last-acked:kill") == -9
+    create_again(topics, *job.outputs)
+    assert job.service.run(failpoint="settle-before-commit:kill") == -9
+    finish(job, 100)
+
+
+@MODES
+def test_a_restored_backup_hides_no_loss(new_job, topics, mode):
+    job = make(new_job, mode)
+    job.feed(40)
+    run_to_end(job)
+    backup = copy_of(job.service)
+    job.feed(40, first=40)
+    run_to_end(job)
+    create_again(topics, *job.outputs)
+    put_back(job.service, backup)
+    assert "the ledger is stale" in refused("replay", job.service.file, "--yes")
+    assert recover("reconcile", job.service.file, "--yes").code == 0
+    refuse_to_run(job, "has lost records")
+    follow(job.service, "replay")
+    finish(job, 80)
+
+
+def test_a_restored_backup_doesnt_bring_back_a_loss_that_was_decided(new_job, topics):
+    job = make(new_job, "idempotent")
+    job.feed(40)
+    run_to_end(job)
+    backup = copy_of(job.service)
+    create_again(topics, *job.outputs)
+    assert recover("accept-loss", job.service.file, "--yes").code == 0
+    job.feed(40, first=40, topics={topic: [0] for topic in job.inputs})
+    run_to_end(job)
+    put_back(job.service, backup)
+    done = recover("reconcile", job.service.file, "--yes")
+    assert done.code == 0 and not done.complaint, done
+    run_to_end(job)
+
+
+@pytest.mark.parametrize("command", ["rebuild", "mend"])
+def test_a_rebuild_names_an_output_that_has_none_of_the_copies(new_job, topics, command):
+    job = make(new_job, "idempotent")
+    output, = job.outputs
+    job.feed(40)
+    run_to_end(job)
+    put_away(job.service)
+    assert "has no record" not in repr(recover(command, job.service.file))
+    create_again(topics, output)
+    assert recover(command, job.service.file, "--yes").complaint.count(f"'{output}' has no record") == 1
 
 
 def test_a_partition_that_was_empty_has_lost_nothing(new_job, topics):
