@@ -149,8 +149,10 @@ class Scene:
 
 @pytest.fixture(scope="module")
 def connect(topics):
-    """It stores its offsets often, so that a slot soon tells what Kafka has."""
-    with Connect(topics, ["postgres"], settings={"offset.flush.interval.ms": 500}) as running:
+    """It stores its offsets often, so that a slot soon tells what Kafka has. By default its producer isn't
+    idempotent: a retry on a busy machine would repeat rows of the table without a key."""
+    settings = {"offset.flush.interval.ms": 500, "producer.enable.idempotence": "true"}
+    with Connect(topics, ["postgres"], settings=settings) as running:
         yield running
 
 
