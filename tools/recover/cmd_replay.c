@@ -295,8 +295,9 @@ static bool is_known(const void *arg, const struct survey_partition *partition)
 }
 
 /* An older ledger would send too little, and then take the loss for mended. */
-static bool check_ledger(const struct survey *survey, struct err *err)
+static bool check_ledger(const struct replay *replay, struct err *err)
 {
+    const struct survey *survey = replay->survey;
     const struct ledger_identity *identity = ledger_identity(survey->ledger);
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
 
@@ -305,11 +306,15 @@ static bool check_ledger(const struct survey *survey, struct err *err)
 
         if (mark->ours && strcmp(mark->text.uuid, identity->uuid) == 0 &&
             mark->text.batch > identity->batch) {
+            /* reconcile refuses outputs on another cluster. */
             return err_set(err, ERR_DECISION, 0,
                            "the ledger is stale: group '%s' carries its mark of batch %" PRId64
-                           ". Use the newest ledger, or bring this one up to date first: %s",
+                           ". Use the newest ledger. With this one, first run: %s%s",
                            survey->config->group_id, mark->text.batch,
-                           advice_command("reconcile").text);
+                           advice_command(replay->losses.moved ? "accept-loss" : "reconcile").text,
+                           replay->losses.moved
+                               ? ". Then run reconcile, and send the records again with rewind --to"
+                               : "");
         }
     }
     return true;
@@ -337,7 +342,7 @@ static bool find_gaps(struct replay *replay, struct err *err)
     }
     /* The marks come first: what a member commits after them is in no gap. */
     if (!ok || !survey_ask_skipped(survey, err) || !survey_ask_marks(survey, OFFSETS_STABLE, err) ||
-        !check_ledger(survey, err) || !read_outputs(replay, err) ||
+        !check_ledger(replay, err) || !read_outputs(replay, err) ||
         !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
         !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err)) {
         return false;

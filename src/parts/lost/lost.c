@@ -117,7 +117,7 @@ bool lost_refuse_aborted(const struct topics *topics, const struct ledger_output
 /* ---- commits that only the mark knows ---- */
 
 /* The plan has the id of the topic that the batch went to. The ledger's row has today's id once a
- * person has decided, or if nothing was committed to the former topic. */
+ * person has decided, or an earlier start has gone on with today's topic. */
 static bool is_created_again(const struct topics *topics, const struct definition *plan,
                              const struct ledger_outputs *rows, const struct output *output)
 {
@@ -151,6 +151,41 @@ static bool store_new_ids(void *arg, struct err *err)
     return ok;
 }
 
+/* A plan may be older than the topic that its batch went to. So only empty logs prove a loss. */
+static bool refuse_if_empty(const struct lost_outputs *outputs, int64_t batch, struct err *err)
+{
+    struct listed_offset *ends = mem_array(outputs->count, sizeof(*ends));
+    bool are_empty = true;
+    bool ok;
+
+    for (size_t i = 0; i < outputs->count; i++) {
+        ends[i].topic = outputs->items[i]->topic;
+        ends[i].partition = outputs->items[i]->partition;
+    }
+    ok = runtime_list_offsets(outputs->topics->runtime, SIDE_OUTPUTS, OFFSET_LOG_END, ends,
+                              outputs->count, err);
+    for (size_t i = 0; ok && i < outputs->count; i++) {
+        are_empty &= ends[i].offset == 0;
+    }
+    free(ends);
+    if (!ok) {
+        return false;
+    }
+    for (size_t i = 0; i < outputs->count; i++) {
+        struct output output = *outputs->items[i];
+
+        output.next = 1; /* at least: nothing tells how many records it had */
+        if (are_empty) {
+            ok = lost_refuse(outputs->topics, &output, 0, err);
+        } else if (i == 0 || strcmp(output.topic, outputs->items[i - 1]->topic) != 0) {
+            log_warning("output '%s' was created again, and may have lost records of batch %" PRId64
+                        ". When the job has gone on, check it: %s",
+                        output.topic, batch, advice_command("audit").text);
+        }
+    }
+    return ok;
+}
+
 bool lost_check_in_doubt(const struct topics *topics, const struct batch *batch, bool has_committed,
                          struct err *err)
 {
@@ -167,14 +202,9 @@ bool lost_check_in_doubt(const struct topics *topics, const struct batch *batch,
             found.items[found.count++] = &topics->outputs.items[i];
         }
     }
-    if (!has_committed && found.count > 0) {
-        ok = runtime_transaction(topics->runtime, store_new_ids, &found, err);
-    }
-    for (size_t i = 0; has_committed && i < found.count; i++) {
-        struct output output = *found.items[i];
-
-        output.next = 1; /* at least: nothing tells how many records it had */
-        ok = lost_refuse(topics, &output, 0, err);
+    if (found.count > 0) {
+        ok = (!has_committed || refuse_if_empty(&found, batch->number, err)) &&
+             runtime_transaction(topics->runtime, store_new_ids, &found, err);
     }
     free(found.items);
     ledger_outputs_deinit(&rows);

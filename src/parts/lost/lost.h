@@ -29,7 +29,8 @@ bool lost_refuse_aborted(const struct topics *topics, const struct ledger_output
                          struct err *err);
 
 /* For a transactional batch in doubt, and outputs of which the ledger knows no record. If such a
- * topic was created again, it has lost what the batch has committed: the same error. */
+ * topic was created again and is empty, it has lost what the batch has committed: the same error.
+ * If it has records, this only warns. */
 MUST_CHECK bool lost_check_in_doubt(const struct topics *topics, const struct batch *batch,
                                     bool has_committed, struct err *err);
 

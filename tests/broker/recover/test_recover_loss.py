@@ -350,6 +350,21 @@ def test_an_output_that_was_created_again_before_the_first_commit_has_lost_nothi
     assert job.service.run(failpoint="deliver-last-acked:kill") == -9
     create_again(topics, *job.outputs)
     assert job.service.run(failpoint="settle-before-commit:kill") == -9
+    run_to_end(job)
+    assert "created again" not in job.service.log()
+    finish(job, 100)
+
+
+def test_a_new_topic_with_records_may_have_the_first_batch_so_the_job_only_warns(new_job, topics):
+    job = make(new_job, "transactional")
+    output, = job.outputs
+    job.feed(100)
+    assert job.service.run(failpoint="settle-before-commit:kill") == -9
+    sent = fetch_all(topics, output)
+    create_again(topics, output)
+    topics("produce", records=sent)
+    run_to_end(job)
+    assert job.service.log().count(f"'{output}' was created again, and may have lost records of batch 1") == 1
     finish(job, 100)
 
 
@@ -370,7 +385,8 @@ def test_a_restored_backup_hides_no_loss(new_job, topics, mode):
     finish(job, 80)
 
 
-def test_a_restored_backup_doesnt_bring_back_a_loss_that_was_decided(new_job, topics):
+@pytest.mark.parametrize("has_expired", [False, True])
+def test_a_restored_backup_doesnt_bring_back_a_loss_that_was_decided(new_job, topics, has_expired):
     job = make(new_job, "idempotent")
     job.feed(40)
     run_to_end(job)
@@ -379,6 +395,8 @@ def test_a_restored_backup_doesnt_bring_back_a_loss_that_was_decided(new_job, to
     assert recover("accept-loss", job.service.file, "--yes").code == 0
     job.feed(40, first=40, topics={topic: [0] for topic in job.inputs})
     run_to_end(job)
+    if has_expired:
+        topics("delete_records", before={topic: {0: 40} for topic in job.outputs})
     put_back(job.service, backup)
     done = recover("reconcile", job.service.file, "--yes")
     assert done.code == 0 and not done.complaint, done
