@@ -364,7 +364,7 @@ static bool resume_adopt(const struct resume *resume, struct err *err)
     if (active->phase != PHASE_IN_DOUBT) {
         return true; /* planned a moment ago: nothing can be there */
     }
-    if (!lost_check_in_doubt(recovery->topics, batch, newest != NULL, err)) {
+    if (!lost_check_in_doubt(recovery->topics, newest != NULL, err)) {
         return false;
     }
     active_batch_move(active, MOVE_READ_BACK);

@@ -226,8 +226,8 @@ static void judge_gap(struct replay *replay, size_t input_index, size_t output_i
         why = "the input was created again, too. After forget, the job copies the new topic";
         goes_on = gap->until;
     } else if (ledger_identity(survey->ledger)->settled == 0) {
-        why = "the job hasn't settled its first batch. restart-from-beginning sends all records "
-              "again, to each output";
+        why = "the job hasn't settled its first batch. With auto.offset.reset set to earliest or a "
+              "time, restart-from-beginning sends all records from there again, to each output";
         goes_on = gap->until;
     } else if (gap->last < began && !output->is_other && !replay->losses.moved &&
                output->log[OFFSET_LOG_START] > 0) {

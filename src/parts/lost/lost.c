@@ -151,44 +151,89 @@ static bool store_new_ids(void *arg, struct err *err)
     return ok;
 }
 
-/* A plan may be older than the topic that its batch went to. So only empty logs prove a loss. */
-static bool refuse_if_empty(const struct lost_outputs *outputs, int64_t batch, struct err *err)
+/* The marks prove that the batch has committed a record to the topic. */
+static bool has_committed_to(const struct active_batch *active, const char *topic)
 {
+    const struct batch *batch = &active->plan;
+    const struct definition *plan = &batch->definition;
+    uint32_t output = (uint32_t)definition_find_output(plan, topic);
+    int64_t records = 0;
+
+    if (batch->is_staged) {
+        const struct outbox *outbox = &active->outbox;
+        int64_t until = delivered_committed_until(&active->delivered, 0, 0);
+
+        for (int64_t i = 0; records == 0 && i < until; i++) {
+            records += strcmp(outbox->topics[outbox->items[i].topic], topic) == 0;
+        }
+        return records > 0;
+    }
+    for (size_t r = 0; r < batch->range_count; r++) {
+        if (plan->inputs[batch->ranges[r].input].output == output) {
+            records += active_batch_records(active, r);
+        }
+    }
+    /* A mark counts dead letters, too. */
+    for (size_t i = 0; i < batch->set_aside_count; i++) {
+        const struct set_aside_record *aside = &batch->set_aside[i];
+
+        records -= plan->inputs[batch->ranges[aside->range].input].output == output &&
+                   aside->offset < active_batch_missing_from(active, aside->range);
+    }
+    return records > 0;
+}
+
+static bool are_logs_empty(const struct listed_offset *ends, size_t count, const char *topic)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (ends[i].offset != 0 && strcmp(ends[i].topic, topic) == 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A plan may be older than the topic that its batch went to. So only empty logs prove a loss. */
+static bool refuse_if_empty(const struct lost_outputs *outputs, struct err *err)
+{
+    const struct active_batch *active = outputs->topics->active;
     struct listed_offset *ends = mem_array(outputs->count, sizeof(*ends));
-    bool are_empty = true;
-    bool ok;
+    bool is_lost = false;
+    bool ok = true;
 
     for (size_t i = 0; i < outputs->count; i++) {
         ends[i].topic = outputs->items[i]->topic;
         ends[i].partition = outputs->items[i]->partition;
     }
-    ok = runtime_list_offsets(outputs->topics->runtime, SIDE_OUTPUTS, OFFSET_LOG_END, ends,
-                              outputs->count, err);
-    for (size_t i = 0; ok && i < outputs->count; i++) {
-        are_empty &= ends[i].offset == 0;
-    }
-    free(ends);
-    if (!ok) {
+    if (!runtime_list_offsets(outputs->topics->runtime, SIDE_OUTPUTS, OFFSET_LOG_END, ends,
+                              outputs->count, err)) {
+        free(ends);
         return false;
     }
     for (size_t i = 0; i < outputs->count; i++) {
         struct output output = *outputs->items[i];
+        bool is_first = i == 0 || strcmp(output.topic, outputs->items[i - 1]->topic) != 0;
 
-        output.next = 1; /* at least: nothing tells how many records it had */
-        if (are_empty) {
+        if (is_first) {
+            is_lost = are_logs_empty(ends, outputs->count, output.topic) &&
+                      has_committed_to(active, output.topic);
+        }
+        if (is_lost) {
+            output.next = 1; /* at least: nothing tells how many records it had */
             ok = lost_refuse(outputs->topics, &output, 0, err);
-        } else if (i == 0 || strcmp(output.topic, outputs->items[i - 1]->topic) != 0) {
+        } else if (is_first) {
             log_warning("output '%s' was created again, and may have lost records of batch %" PRId64
                         ". When the job has gone on, check it: %s",
-                        output.topic, batch, advice_command("audit").text);
+                        output.topic, active->plan.number, advice_command("audit").text);
         }
     }
+    free(ends);
     return ok;
 }
 
-bool lost_check_in_doubt(const struct topics *topics, const struct batch *batch, bool has_committed,
-                         struct err *err)
+bool lost_check_in_doubt(const struct topics *topics, bool has_committed, struct err *err)
 {
+    const struct definition *plan = &topics->active->plan.definition;
     struct lost_outputs found = {.topics = topics};
     struct ledger_outputs rows;
     bool ok = true;
@@ -198,12 +243,12 @@ bool lost_check_in_doubt(const struct topics *topics, const struct batch *batch,
     }
     found.items = mem_array(topics->outputs.count, sizeof(const struct output *));
     for (size_t i = 0; i < topics->outputs.count; i++) {
-        if (is_created_again(topics, &batch->definition, &rows, &topics->outputs.items[i])) {
+        if (is_created_again(topics, plan, &rows, &topics->outputs.items[i])) {
             found.items[found.count++] = &topics->outputs.items[i];
         }
     }
     if (found.count > 0) {
-        ok = (!has_committed || refuse_if_empty(&found, batch->number, err)) &&
+        ok = (!has_committed || refuse_if_empty(&found, err)) &&
              runtime_transaction(topics->runtime, store_new_ids, &found, err);
     }
     free(found.items);

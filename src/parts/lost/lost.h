@@ -29,10 +29,11 @@ bool lost_refuse_aborted(const struct topics *topics, const struct ledger_output
                          struct err *err);
 
 /* For a transactional batch in doubt, and outputs of which the ledger knows no record. If such a
- * topic was created again and is empty, it has lost what the batch has committed: the same error.
- * If it has records, this only warns. */
-MUST_CHECK bool lost_check_in_doubt(const struct topics *topics, const struct batch *batch,
-                                    bool has_committed, struct err *err);
+ * topic was created again and is empty, it has lost what the batch has committed to it: the same
+ * error. If it has records, or the marks prove no commit to it, this only warns. The batch must
+ * have taken its marks. */
+MUST_CHECK bool lost_check_in_doubt(const struct topics *topics, bool has_committed,
+                                    struct err *err);
 
 /* At the start: ERR_DECISION, with the same words, while a loss waits for its decision. */
 MUST_CHECK bool lost_check_decided(const struct topics *topics, struct err *err);

@@ -10,7 +10,7 @@ import pytest
 
 from cluster import Cluster
 from full import in_full_size
-from job import Job
+from job import Job, noise
 from kafka import java
 from members import Members
 from proxy import Api, delay
@@ -23,6 +23,11 @@ MODES = pytest.mark.parametrize("mode", ["idempotent", "transactional"])
 
 def make(new_job, mode, **how):
     return new_job(**{"inputs": {"in": 2}, "outputs": {"out": 2}, "settings": {"delivery.mode": mode}, **how})
+
+
+def make_with_two_outputs(new_job, **how):
+    return make(new_job, "transactional", inputs={"a": 1, "b": 1}, outputs={"a-copy": 1, "b-copy": 1},
+                route="{topic}-copy", **how)
 
 
 def create_again(topics, topic, partitions=2):
@@ -317,21 +322,25 @@ def test_the_batch_in_doubt_is_not_sent_again_below_the_cut(new_job, command):
     finish(job, 3300)
 
 
-def test_the_loss_of_a_first_batch_that_only_the_mark_knows_stops_the_job(new_job, topics):
+@pytest.mark.parametrize("start", ["earliest", "latest"])
+def test_the_loss_of_a_first_batch_that_only_the_mark_knows_stops_the_job(new_job, topics, start):
     job = make(new_job, "transactional")
+    job.service.settings["auto.offset.reset"] = start
+    run_to_end(job)
     job.feed(100)
     assert job.service.run(failpoint="settle-before-commit:kill") == -9
     create_again(topics, *job.outputs)
     refuse_to_run(job, "has lost records")
-    assert "restart-from-beginning" in refused("replay", job.service.file, "--yes")
+    advice = refused("replay", job.service.file, "--yes")
+    assert "With auto.offset.reset set to earliest or a time, restart-from-beginning" in advice
+    job.service.file.write_text(job.service.file.read_text().replace("latest", "earliest"))
     assert recover("restart-from-beginning", job.service.file, "--yes").code == 0
     finish(job, 100)
 
 
 @pytest.mark.parametrize("command, missing", [("accept-loss", 50), ("replay", 0)])
 def test_so_does_that_of_the_first_records_of_an_output(new_job, topics, command, missing):
-    job = make(new_job, "transactional", inputs={"a": 1, "b": 1}, outputs={"a-copy": 1, "b-copy": 1},
-               route="{topic}-copy")
+    job = make_with_two_outputs(new_job)
     first, second = job.inputs
     job.feed(50, topics={first: [0]})
     run_to_end(job)
@@ -342,6 +351,48 @@ def test_so_does_that_of_the_first_records_of_an_output(new_job, topics, command
     follow(job.service, command)
     run_to_end(job)
     assert [len(fetch_all(topics, f"{topic}-copy")) for topic in job.inputs] == [50, 50 - missing]
+
+
+def test_so_does_that_of_a_pipelines_first_batch(new_case, topics):
+    case = new_case({"in": 1}, sql="INSERT INTO output (value) SELECT value FROM batch;",
+                    **{"delivery.mode": "transactional"})
+    topics("create_topics", topics={f"{case.name}-out": {"partitions": 1}})
+    case.feed(("a", "1"))
+    assert case.service.run(failpoint="settle-before-commit:kill") == -9
+    create_again(topics, f"{case.name}-out", partitions=1)
+    refuse_to_run(case, "has lost records")
+
+
+def test_records_in_one_new_topic_dont_hide_the_loss_of_another(new_job, topics):
+    job = make_with_two_outputs(new_job)
+    first, second = job.outputs
+    job.feed(100)
+    assert job.service.run(failpoint="settle-before-commit:kill") == -9
+    sent = fetch_all(topics, first)
+    for output in job.outputs:
+        create_again(topics, output, partitions=1)
+    topics("produce", records=sent)
+    refuse_to_run(job, f"'{second}'[0] has lost records", f"'{first}' was created again, and may have lost")
+
+
+@pytest.mark.parametrize("its_range_has", ["a marker", "a bad record"])
+def test_an_output_to_which_the_batch_has_committed_nothing_stops_no_job(new_job, topics, its_range_has):
+    job = make_with_two_outputs(new_job, configs={"b-copy": {"max.message.bytes": "2000"}})
+    job.service.settings.update({"on.bad.record": "set-aside", "error.topic": f"{job.name}-error"})
+    topics("create_topics", topics={f"{job.name}-error": {"partitions": 1}})
+    first, second = job.inputs
+    job.feed(50, topics={first: [0]})
+    if its_range_has == "a marker":
+        job.feed(1, first=50, topics={second: [0]}, transaction=1)
+        wait_until(lambda: topics("ends", topics=[second])[second]["0"]["high"] == 2)
+        topics("delete_records", before={second: {0: 1}})
+    else:
+        topics("produce", records=[{"topic": second, "partition": 0, "key": None, "value": noise(5000)}])
+    assert job.service.run(failpoint="settle-before-commit:kill") == -9
+    create_again(topics, f"{second}-copy", partitions=1)
+    run_to_end(job)
+    assert f"'{second}-copy' was created again" in job.service.log()
+    assert job.tally()["records"] == 50
 
 
 def test_an_output_that_was_created_again_before_the_first_commit_has_lost_nothing(new_job, topics):
@@ -385,9 +436,26 @@ def test_a_restored_backup_hides_no_loss(new_job, topics, mode):
     finish(job, 80)
 
 
-@pytest.mark.parametrize("has_expired", [False, True])
-def test_a_restored_backup_doesnt_bring_back_a_loss_that_was_decided(new_job, topics, has_expired):
-    job = make(new_job, "idempotent")
+def test_a_restored_backup_hides_no_loss_of_a_job_without_headers(new_job, topics):
+    job = make(new_job, "transactional")
+    job.service.settings["output.provenance"] = "none"
+    job.feed(40)
+    run_to_end(job)
+    backup = copy_of(job.service)
+    job.feed(40, first=40)
+    run_to_end(job)
+    create_again(topics, *job.outputs)
+    put_back(job.service, backup)
+    assert recover("reconcile", job.service.file, "--yes").code == 0
+    refuse_to_run(job, "has lost records")
+
+
+@pytest.mark.parametrize("mode, provenance, has_expired, warnings", [
+    ("idempotent", "headers", False, 0), ("idempotent", "headers", True, 1), ("transactional", "none", False, 1)])
+def test_a_restored_backup_doesnt_bring_back_a_loss_that_was_decided(new_job, topics, mode, provenance, has_expired,
+                                                                     warnings):
+    job = make(new_job, mode)
+    job.service.settings["output.provenance"] = provenance
     job.feed(40)
     run_to_end(job)
     backup = copy_of(job.service)
@@ -399,8 +467,9 @@ def test_a_restored_backup_doesnt_bring_back_a_loss_that_was_decided(new_job, to
         topics("delete_records", before={topic: {0: 40} for topic in job.outputs})
     put_back(job.service, backup)
     done = recover("reconcile", job.service.file, "--yes")
-    assert done.code == 0 and not done.complaint, done
+    assert done.code == 0, done
     run_to_end(job)
+    assert len(done.complaint.splitlines()) == done.complaint.count("created again after this ledger") == warnings, done
 
 
 @pytest.mark.parametrize("command", ["rebuild", "mend"])
