@@ -286,6 +286,12 @@ bool ledger_was_copied_otherwise(struct ledger *ledger, const char *input,
         input, output->topic, partitioner == PARTITIONER_KEY, output->topic_id, output->partitions);
 }
 
+bool ledger_ran_without_headers(struct ledger *ledger, bool *ran_out, struct err *err)
+{
+    return ledger_ask_if(ledger, ran_out, err,
+                         "SELECT 1 FROM oncesink_pipeline WHERE provenance <> 'headers' LIMIT 1");
+}
+
 /* Inputs of a SQL pipeline have no output of their own. */
 bool ledger_ran_sql(struct ledger *ledger, bool *ran_out, struct err *err)
 {

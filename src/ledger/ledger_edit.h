@@ -33,6 +33,9 @@ MUST_CHECK bool ledger_forget_range(struct ledger *ledger, const char *topic, in
 /* *ran_out: this ledger has had a SQL pipeline: there may be tables that belong to its offsets. */
 MUST_CHECK bool ledger_ran_sql(struct ledger *ledger, bool *ran_out, struct err *err);
 
+/* *ran_out: some stored definition writes records without the provenance header. */
+MUST_CHECK bool ledger_ran_without_headers(struct ledger *ledger, bool *ran_out, struct err *err);
+
 /* *was_out: some stored definition copies the input topic to that output. */
 MUST_CHECK bool ledger_was_copied_to(struct ledger *ledger, const char *input, const char *output,
                                      bool *was_out, struct err *err);

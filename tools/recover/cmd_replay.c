@@ -66,6 +66,8 @@ static bool on_left(void *arg, struct survey_partition *partition,
     size_t index;
 
     (void)err;
+    replay->may_duplicate[output] |=
+        partition->is_other && replay_may_duplicate(replay, partition, message);
     if ((!is_ours && !is_of_other_member(survey, message, &record)) ||
         (input = survey_find(survey, SIDE_INPUTS, record.topic, record.partition)) == NULL) {
         return true;
@@ -332,6 +334,7 @@ static bool find_gaps(struct replay *replay, struct err *err)
     survey_keep(survey, SIDE_INPUTS, is_known, NULL);
     replay->gap_count = inputs->count * outputs->count;
     replay->gaps = mem_array(replay->gap_count, sizeof(*replay->gaps));
+    replay->may_duplicate = mem_array(outputs->count, sizeof(*replay->may_duplicate));
     replay->beginnings = mem_array(inputs->count, sizeof(*replay->beginnings));
     for (size_t i = 0; i < replay->gap_count; i++) {
         replay->gaps[i] = (struct replay_gap){.last = -1, .later = -1};
@@ -500,6 +503,7 @@ static bool run_replay(struct survey *survey, struct err *err)
         free(replay.gaps[i].copied);
     }
     free(replay.gaps);
+    free(replay.may_duplicate);
     free(replay.beginnings);
     free(replay.losses.items);
     definition_deinit(&replay.definition);

@@ -36,6 +36,7 @@ struct replay {
     struct ledger_beginning *beginnings; /* of each input */
     struct replay_gap *gaps;             /* for each input, one for each output */
     size_t gap_count;
+    bool *may_duplicate; /* for each output: replay_may_duplicate holds for one of its records */
     struct answer unsendable; /* a sentence for each thing that can't be sent again */
     int64_t left;             /* input offsets to look through */
 };
@@ -85,6 +86,11 @@ MUST_CHECK bool replay_copies_check(struct replay *replay, struct err *err);
 bool replay_copies_have(struct replay_gap *gap, int64_t offset);
 
 /* ---- replay_warnings.c ---- */
+
+/* A recreated output has this record. It may be a copy that no gap leaves out: it has no
+ * provenance header, or today's settings would send it to another partition. */
+bool replay_may_duplicate(const struct replay *replay, const struct survey_partition *output,
+                          const rd_kafka_message_t *message);
 
 /* When the gaps are known: adds to the answer what may stay wrong. */
 MUST_CHECK bool replay_warn(const struct replay *replay, struct err *err);

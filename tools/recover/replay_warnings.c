@@ -1,6 +1,9 @@
 /* What replay can't make right, or can't know: it says so, and goes on. */
 #include "recover/replay.h"
 
+#include "kafka/record_headers.h"
+#include "kafka/route.h"
+
 #include <string.h>
 
 static bool begins_topic(const struct survey_side *side, size_t index)
@@ -31,8 +34,9 @@ static void warn_of_offsets(const struct replay *replay, size_t index)
                    input->topic, (int)input->partition);
     } else if (has_none_left && began->offset > input->log[OFFSET_LOG_START]) {
         answer_add(&survey->answer,
-                   "%s[%d] begins at offset %s in this ledger. If another one has copied earlier "
-                   "records, this call doesn't send them.",
+                   "%s[%d] begins at offset %s in this ledger. If the job has copied earlier "
+                   "records, with another ledger or before this one was restored, this call "
+                   "doesn't send them.",
                    input->topic, (int)input->partition, text_number(began->offset, from));
     }
     if (survey->config->group_share && input->mark.offset > until) {
@@ -103,6 +107,44 @@ static void warn_of_order(const struct replay *replay)
     }
 }
 
+bool replay_may_duplicate(const struct replay *replay, const struct survey_partition *output,
+                          const rd_kafka_message_t *message)
+{
+    const struct definition *today = &replay->definition;
+    int at = definition_find_output(today, output->topic);
+    struct provenance record;
+
+    if (at < 0) {
+        return false; /* nothing is sent there */
+    }
+    if (!record_headers_provenance(message, &record)) {
+        return true;
+    }
+    return strcmp(record.job, replay->survey->job) == 0 &&
+           definition_find_input(today, record.topic) >= 0 &&
+           output->partition != route_partition(today->partitioner, record.partition, message->key,
+                                                message->key_len, today->outputs[at].partitions);
+}
+
+/* A restored ledger doesn't know with which settings the new topic was filled. */
+static void warn_of_duplicates(const struct replay *replay)
+{
+    const struct survey_side *outputs = &replay->survey->partitions[SIDE_OUTPUTS];
+    bool is_told = false;
+
+    for (size_t o = 0; replay->left > 0 && o < outputs->count; o++) {
+        is_told &= !begins_topic(outputs, o);
+        if (replay->may_duplicate[o] && !is_told) {
+            is_told = true;
+            answer_add(
+                &replay->survey->answer,
+                "'%s' has records without the job's header, or in other partitions than today's "
+                "settings give. If the job has copied them, this call may duplicate them.",
+                outputs->items[o].topic);
+        }
+    }
+}
+
 bool replay_warn(const struct replay *replay, struct err *err)
 {
     const struct survey_side *inputs = &replay->survey->partitions[SIDE_INPUTS];
@@ -117,6 +159,7 @@ bool replay_warn(const struct replay *replay, struct err *err)
         }
         warn_of_offsets(replay, i);
     }
+    warn_of_duplicates(replay);
     warn_of_order(replay);
     return true;
 }

@@ -472,6 +472,37 @@ def test_a_restored_backup_doesnt_bring_back_a_loss_that_was_decided(new_job, to
     assert len(done.complaint.splitlines()) == done.complaint.count("created again after this ledger") == warnings, done
 
 
+def test_nor_does_it_if_headers_were_turned_on_since(new_job, topics):
+    job = make(new_job, "transactional")
+    job.service.settings["output.provenance"] = "none"
+    job.feed(40)
+    run_to_end(job)
+    backup = copy_of(job.service)
+    create_again(topics, *job.outputs)
+    assert recover("accept-loss", job.service.file, "--yes").code == 0
+    job.feed(40, first=40)
+    run_to_end(job)
+    put_back(job.service, backup)
+    job.service.settings["output.provenance"] = "headers"
+    refuse_to_run(job)
+    assert "created again after this ledger" in recover("reconcile", job.service.file, "--yes").complaint
+    run_to_end(job)
+
+
+@pytest.mark.parametrize("partitioner", ["same", "key"])
+@pytest.mark.parametrize("change", [None, "partitions", "headers"])
+def test_replay_warns_of_copies_that_it_cannot_leave_out(new_job, topics, partitioner, change):
+    job = make(new_job, "idempotent", inputs={"in": 3}, partitioner=partitioner)
+    output, = job.outputs
+    job.feed(90)
+    run_to_end(job)
+    some = [record for record in fetch_all(topics, output) if record["partition"] == 0]
+    create_again(topics, output, partitions=3 if change == "partitions" else 2)
+    topics("produce", records=[{**record, "headers": []} if change == "headers" else record for record in some])
+    shown = recover("replay", job.service.file)
+    assert shown.code == 0 and shown.text.count("may duplicate them") == (1 if change else 0), shown
+
+
 @pytest.mark.parametrize("command", ["rebuild", "mend"])
 def test_a_rebuild_names_an_output_that_has_none_of_the_copies(new_job, topics, command):
     job = make(new_job, "idempotent")
