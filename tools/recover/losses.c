@@ -13,19 +13,28 @@ static bool is_lost(const void *arg, const struct survey_partition *partition)
     return partition->from < partition->until;
 }
 
+static bool refuse_missing(const struct survey *survey, const struct survey_partition *partition,
+                           struct err *err)
+{
+    char *command = survey_advise_output(survey, partition->topic, partition->partition);
+
+    err_set(err, ERR_DECISION, 0,
+            "output '%s'[%d] isn't there: create it again, then try again: %s", partition->topic,
+            (int)partition->partition, command);
+    free(command);
+    return false;
+}
+
 /* `stored`: the loss that the job has met there, NULL = none. A topic that nobody has created again
  * yet can only be judged when it is there. */
-static bool judge_output(struct survey_partition *partition, bool is_other,
-                         const struct ledger_loss *stored, struct err *err)
+static bool judge_output(const struct survey *survey, struct survey_partition *partition,
+                         bool is_other, const struct ledger_loss *stored, struct err *err)
 {
     if (partition->output == NULL) {
         return true;
     }
     if (!is_other && !partition->is_there) {
-        return stored == NULL || err_set(err, ERR_DECISION, 0,
-                                         "output '%s'[%d] isn't there: create it again, then try "
-                                         "again",
-                                         partition->topic, (int)partition->partition);
+        return stored == NULL || refuse_missing(survey, partition, err);
     }
     partition->from = is_other ? 0 : partition->log[OFFSET_LOG_END];
     partition->until = partition->output->next_offset;
@@ -154,7 +163,7 @@ bool losses_find(struct survey *survey, struct losses *losses, const char *what_
     for (size_t i = 0; ok && i < outputs->count; i++) {
         struct survey_partition *partition = &outputs->items[i];
 
-        ok = judge_output(partition, losses->moved || partition->is_other,
+        ok = judge_output(survey, partition, losses->moved || partition->is_other,
                           find_stored(&stored, partition), err);
     }
     if (ok) {

@@ -195,7 +195,11 @@ bool survey_reaches(const struct definition *definition, const char *topic, int3
 bool survey_refuse_partitions(const struct survey *survey, const char *topic, int32_t before,
                               struct err *err);
 
-/* *other_out: that side is on another cluster than the ledger's. False if either is unknown. */
+/* The command that creates a missing output partition, with the others that the batch in doubt or
+ * else the ledger has of its topic. A topic that is there keeps its records. Free it. */
+char *survey_advise_output(const struct survey *survey, const char *topic, int32_t partition);
+
+/* *moved_out: that side is on another cluster than the ledger's. False if either is unknown. */
 MUST_CHECK bool survey_has_moved(const struct survey *survey, enum side side, bool *moved_out,
                                  struct err *err);
 

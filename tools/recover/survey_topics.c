@@ -313,6 +313,23 @@ bool survey_refuse_partitions(const struct survey *survey, const char *topic, in
     return false;
 }
 
+char *survey_advise_output(const struct survey *survey, const char *topic, int32_t partition)
+{
+    const struct definition *definition = &survey->batch.definition;
+    int64_t of = definition_find_output(definition, topic);
+    int32_t needed = partition + 1;
+
+    if (of >= 0 && definition->outputs[of].partitions >= needed) {
+        needed = definition->outputs[of].partitions;
+    } else {
+        while (ledger_outputs_find(&survey->outputs, topic, needed) >= 0) {
+            needed++;
+        }
+    }
+    return config_tools_partitions(survey->config, SIDE_OUTPUTS, topic,
+                                   survey_partitions(survey, SIDE_OUTPUTS, topic), needed);
+}
+
 /* ---- clusters ---- */
 
 bool survey_has_moved(const struct survey *survey, enum side side, bool *moved_out, struct err *err)

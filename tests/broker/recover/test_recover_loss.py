@@ -95,6 +95,40 @@ def test_a_batch_in_doubt_is_finished_in_the_new_topic(new_job, topics, mode):
     assert_found(job, missing=300)
 
 
+def test_mend_advises_to_add_the_partitions_that_a_batch_in_doubt_needs(new_job, topics):
+    """To create the topic again would delete what replay has sent."""
+    job = make(new_job, "idempotent", inputs={"in": 4}, outputs={"out": 4})
+    output, = job.outputs
+    job.feed(40)
+    run_to_end(job)
+    job.feed(100, first=40)
+    assert job.service.run(failpoint="settle-before-commit:kill") == -9
+    create_again(topics, output, partitions=2)
+    assert recover("replay", job.service.file, "--yes").code == 0
+    advice = f"--alter --topic {output} --partitions 4"
+    refuse_to_run(job, advice)
+    mended = recover("mend", job.service.file, "--yes")
+    assert mended.code == 77 and advice in mended.text, mended
+    topics("add_partitions", topic=output, count=4)
+    run_to_end(job)
+    result = job.check()
+    assert result["missing"] == result["doubled"] == 0, result
+
+
+def test_replay_tells_how_to_create_a_missing_output(new_job, topics):
+    job = make(new_job, "idempotent")
+    output, = job.outputs
+    job.feed(40)
+    run_to_end(job)
+    create_again(topics, output)
+    refuse_to_run(job, "has lost records")
+    topics("delete_topics", topics=[output])
+    assert f"--create --topic {output} --partitions 2" in refused("replay", job.service.file, "--yes")
+    topics("create_topics", topics={output: {"partitions": 2}})
+    follow(job.service, "replay")
+    finish(job, 40)
+
+
 def test_replay_fills_a_new_topic_with_more_partitions_and_the_next_one_too(new_job, topics):
     job = make(new_job, "idempotent", partitioner="key")
     job.feed(300)
