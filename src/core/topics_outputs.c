@@ -49,6 +49,7 @@ bool topics_outputs_arrange(struct topics *topics, const struct definition *defi
                             struct err *err)
 {
     struct ledger_outputs rows;
+    bool ok;
 
     outputs_arrange(&topics->outputs, definition);
     if (!ledger_outputs_load(topics->runtime->ledger, &rows, err)) {
@@ -67,10 +68,11 @@ bool topics_outputs_arrange(struct topics *topics, const struct definition *defi
         output->refreshed_wall_ms = rows.items[i].refreshed_wall_ms;
         memcpy(output->topic_id, rows.items[i].topic_id, TOPIC_ID_SIZE);
     }
+    ok = lost_check_partitions(topics, definition, &rows, err);
     ledger_outputs_deinit(&rows);
     outputs_learn_ids(topics, definition);
     topics_outputs_warn_of_leaders(topics);
-    return true;
+    return ok;
 }
 
 bool topics_outputs_store_one(const struct topics *topics, const struct output *output,

@@ -5,7 +5,8 @@
 
 #include "core/topics.h"
 
-/* The table of outputs for a definition, with what the ledger knows of each. */
+/* The table of outputs for a definition, with what the ledger knows of each.
+ * ERR_DECISION (lost_check_partitions): a partition is gone with its records. */
 MUST_CHECK bool topics_outputs_arrange(struct topics *topics, const struct definition *definition,
                                        struct err *err);
 

@@ -66,7 +66,8 @@ static const struct ledger_loss *find_stored(const struct stored_losses *stored,
 }
 
 /* A new topic may have another number of partitions. Then lost records belong in partitions that
- * had none, so those count as lost, too. */
+ * had none, so those count as lost, too. So do those that are gone: if one is added again, its
+ * row must not tell of a second loss. */
 static void add_other_partitions(const struct survey_side *outputs, bool moved)
 {
     const struct topic_info *done = NULL;
@@ -82,7 +83,7 @@ static void add_other_partitions(const struct survey_side *outputs, bool moved)
         for (size_t o = 0; o < outputs->count; o++) {
             struct survey_partition *other = &outputs->items[o];
 
-            if (other->info == lost->info && other->is_there && !is_lost(NULL, other)) {
+            if (other->info == lost->info && other->info != NULL && !is_lost(NULL, other)) {
                 other->is_other = lost->is_other;
                 other->from = 0;
                 other->until = 1;

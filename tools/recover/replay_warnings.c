@@ -139,8 +139,32 @@ static void warn_of_duplicates(const struct replay *replay)
             answer_add(
                 &replay->survey->answer,
                 "'%s' has records without the job's header, or in other partitions than today's "
-                "settings give. If the job has copied them, this call may duplicate them.",
+                "settings give. If the job has copied them, this call may duplicate them, "
+                "and leave out others.",
                 outputs->items[o].topic);
+        }
+    }
+}
+
+/* The ledger has records in both the old topic and the new one: an earlier release has missed the
+ * loss. A gap begins after the newest copy. */
+static void warn_of_newer_copies(const struct replay *replay)
+{
+    const struct survey_side *outputs = &replay->survey->partitions[SIDE_OUTPUTS];
+    bool is_told = false;
+
+    for (size_t o = 0; o < outputs->count; o++) {
+        const struct survey_partition *output = &outputs->items[o];
+
+        is_told &= !begins_topic(outputs, o);
+        if (!is_told && output->is_other && losses_had_records(output) &&
+            strcmp(output->output->topic_id, survey_topic_id(output)) == 0) {
+            is_told = true;
+            answer_add(
+                &replay->survey->answer,
+                "The job has gone on with the new '%s'. Records that are older than its copies "
+                "there aren't sent. audit names them; rewind --to sends them, with duplicates.",
+                output->topic);
         }
     }
 }
@@ -160,6 +184,7 @@ bool replay_warn(const struct replay *replay, struct err *err)
         warn_of_offsets(replay, i);
     }
     warn_of_duplicates(replay);
+    warn_of_newer_copies(replay);
     warn_of_order(replay);
     return true;
 }

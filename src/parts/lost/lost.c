@@ -114,6 +114,42 @@ bool lost_refuse_aborted(const struct topics *topics, const struct ledger_output
     return lost_store(topics, output->topic, &loss, err) && lost_tell(topics, &loss, err);
 }
 
+/* ---- partitions that are gone ---- */
+
+static bool has_gone_on_with(const struct ledger_outputs *rows, const struct topic_info *topic)
+{
+    for (size_t i = 0; i < rows->count; i++) {
+        if (rows->items[i].next_offset > 0 &&
+            strcmp(rows->items[i].topic_id, topic->topic_id) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool lost_check_partitions(const struct topics *topics, const struct definition *definition,
+                           const struct ledger_outputs *rows, struct err *err)
+{
+    for (size_t i = 0; i < rows->count; i++) {
+        const struct ledger_output *row = &rows->items[i];
+        const struct topic_info *info =
+            topic_sides_find(&topics->metadata, SIDE_OUTPUTS, row->topic);
+        const struct output gone = {
+            .topic = row->topic, .partition = row->partition, .next = row->next_offset};
+
+        if (info == NULL || row->partition < info->partitions || row->next_offset == 0 ||
+            definition_find_output(definition, row->topic) < 0) {
+            continue;
+        }
+        /* Only the id proves it: a broker may not know of added partitions yet. */
+        if (info->topic_id[0] != '\0' && row->topic_id[0] != '\0' &&
+            !has_gone_on_with(rows, info)) {
+            return lost_refuse(topics, &gone, 0, err);
+        }
+    }
+    return true;
+}
+
 /* ---- commits that only the mark knows ---- */
 
 /* The plan has the id of the topic that the batch went to. The ledger's row has today's id once a

@@ -28,6 +28,12 @@ bool lost_refuse(const struct topics *topics, const struct output *output, int64
 bool lost_refuse_aborted(const struct topics *topics, const struct ledger_output *output,
                          struct err *err);
 
+/* The same if an output of the definition was created again, without a partition in which the
+ * ledger's `rows` have records. A job that has gone on with the new topic isn't stopped. */
+MUST_CHECK bool lost_check_partitions(const struct topics *topics,
+                                      const struct definition *definition,
+                                      const struct ledger_outputs *rows, struct err *err);
+
 /* For a transactional batch in doubt, and outputs of which the ledger knows no record. If such a
  * topic was created again and is empty, it has lost what the batch has committed to it: the same
  * error. If it has records, or the marks prove no commit to it, this only warns. The batch must

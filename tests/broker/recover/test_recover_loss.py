@@ -14,8 +14,8 @@ from job import Job, noise
 from kafka import java
 from members import Members
 from proxy import Api, delay
-from recover import (copy_of, finish, follow, kill_in_mid_batch, put_away, put_back, recover, refuse_to_run, refused,
-                     run_to_end)
+from recover import (copy_of, do, ends, finish, follow, kill_in_mid_batch, put_away, put_back, recover, refuse_to_run,
+                     refused, run_to_end)
 from service import PATCHED, wait_until
 
 MODES = pytest.mark.parametrize("mode", ["idempotent", "transactional"])
@@ -36,8 +36,7 @@ def create_again(topics, topic, partitions=2):
 
 
 def fetch_all(topics, topic):
-    ends = {partition: end["high"] for partition, end in topics("ends", topics=[topic])[topic].items()}
-    return topics("fetch", to={topic: ends})["records"]
+    return topics("fetch", to={topic: ends(topics, topic)})["records"]
 
 
 def assert_found(job, missing):
@@ -113,6 +112,59 @@ def test_mend_advises_to_add_the_partitions_that_a_batch_in_doubt_needs(new_job,
     run_to_end(job)
     result = job.check()
     assert result["missing"] == result["doubled"] == 0, result
+
+
+def feed_partition(job, topics, partition, value):
+    topics("produce", records=[{"topic": f"{job.name}-in", "partition": partition, "value": value}])
+
+
+def values_of(job, topics):
+    output, = job.outputs
+    found = topics("fetch", to={output: ends(topics, output)}, isolation="read_committed")
+    return sorted(record["value"] for record in found["records"])
+
+
+def lose_the_only_partition_with_records(job, topics):
+    feed_partition(job, topics, 1, "aaaa")
+    run_to_end(job)
+    create_again(topics, *job.outputs, partitions=1)
+    feed_partition(job, topics, 1, "bbbb")
+
+
+@MODES
+@pytest.mark.parametrize("command", ["replay", "accept-loss", "restart-from-beginning"])
+def test_a_partition_that_the_new_topic_lacks_is_a_loss(new_job, topics, mode, command):
+    job = make(new_job, mode)
+    lose_the_only_partition_with_records(job, topics)
+    refuse_to_run(job, "[1] has lost records")
+    assert "has gone on" not in do(command, job.service.ledger, job.service.file).text
+    run_to_end(job)
+    assert values_of(job, topics) == (["bbbb"] if command == "accept-loss" else ["aaaa", "bbbb"])
+
+
+def test_a_job_that_has_missed_that_loss_goes_on_and_replay_warns(new_job, topics):
+    """The ledger is as 0.6 leaves it."""
+    job = make(new_job, "idempotent")
+    lose_the_only_partition_with_records(job, topics)
+    for place in (0, 1):
+        with contextlib.closing(sqlite3.connect(job.service.ledger)) as ledger, ledger:
+            ledger.execute("UPDATE oncesink_output SET next_offset = ? WHERE partition = 1", (place,))
+        run_to_end(job)
+    assert "The job has gone on with the new" in recover("replay", job.service.file).text
+
+
+def test_a_partition_that_is_added_after_replay_is_no_second_loss(new_job, topics):
+    job = make(new_job, "transactional")
+    output, = job.outputs
+    feed_partition(job, topics, 0, "aaaa")
+    run_to_end(job)
+    feed_partition(job, topics, 1, "bbbb")
+    assert job.service.run(failpoint="settle-before-commit:kill") == -9
+    create_again(topics, output, partitions=1)
+    assert recover("replay", job.service.file, "--yes").code == 0
+    topics("add_partitions", topic=output, count=2)
+    run_to_end(job)
+    assert values_of(job, topics) == ["aaaa", "bbbb"]
 
 
 def test_replay_tells_how_to_create_a_missing_output(new_job, topics):
