@@ -229,8 +229,24 @@ static bool are_logs_empty(const struct listed_offset *ends, size_t count, const
     return true;
 }
 
+/* A decision of 0.6 gave today's id only to the rows that had records. Its replay may have sent the
+ * batch's records to those partitions. */
+static bool is_partly_decided(const struct topics *topics, const struct ledger_outputs *rows,
+                              const char *topic)
+{
+    const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_OUTPUTS, topic);
+
+    for (size_t i = 0; info != NULL && i < rows->count; i++) {
+        if (strcmp(rows->items[i].topic_id, info->topic_id) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A plan may be older than the topic that its batch went to. So only empty logs prove a loss. */
-static bool refuse_if_empty(const struct lost_outputs *outputs, struct err *err)
+static bool refuse_if_empty(const struct lost_outputs *outputs, const struct ledger_outputs *rows,
+                            struct err *err)
 {
     const struct active_batch *active = outputs->topics->active;
     struct listed_offset *ends = mem_array(outputs->count, sizeof(*ends));
@@ -252,7 +268,8 @@ static bool refuse_if_empty(const struct lost_outputs *outputs, struct err *err)
 
         if (is_first) {
             is_lost = are_logs_empty(ends, outputs->count, output.topic) &&
-                      has_committed_to(active, output.topic);
+                      has_committed_to(active, output.topic) &&
+                      !is_partly_decided(outputs->topics, rows, output.topic);
         }
         if (is_lost) {
             output.next = 1; /* at least: nothing tells how many records it had */
@@ -284,7 +301,7 @@ bool lost_check_in_doubt(const struct topics *topics, bool has_committed, struct
         }
     }
     if (found.count > 0) {
-        ok = (!has_committed || refuse_if_empty(&found, err)) &&
+        ok = (!has_committed || refuse_if_empty(&found, &rows, err)) &&
              runtime_transaction(topics->runtime, store_new_ids, &found, err);
     }
     free(found.items);

@@ -36,8 +36,8 @@ MUST_CHECK bool lost_check_partitions(const struct topics *topics,
 
 /* For a transactional batch in doubt, and outputs of which the ledger knows no record. If such a
  * topic was created again and is empty, it has lost what the batch has committed to it: the same
- * error. If it has records, or the marks prove no commit to it, this only warns. The batch must
- * have taken its marks. */
+ * error. If it has records, the marks prove no commit to it, or a person has decided about other
+ * partitions of it, this only warns. The batch must have taken its marks. */
 MUST_CHECK bool lost_check_in_doubt(const struct topics *topics, bool has_committed,
                                     struct err *err);
 

@@ -151,9 +151,11 @@ def test_a_job_that_has_missed_that_loss_goes_on_and_replay_warns(new_job, topic
             ledger.execute("UPDATE oncesink_output SET next_offset = ? WHERE partition = 1", (place,))
         run_to_end(job)
     assert "The job has gone on with the new" in recover("replay", job.service.file).text
+    assert "[1] offset 0 of batch 1 isn't in the outputs" in recover("audit", job.service.file).text
 
 
-def test_a_partition_that_is_added_after_replay_is_no_second_loss(new_job, topics):
+@pytest.mark.parametrize("as_0_6", [False, True])
+def test_a_partition_that_is_added_after_replay_is_no_second_loss(new_job, topics, as_0_6):
     job = make(new_job, "transactional")
     output, = job.outputs
     feed_partition(job, topics, 0, "aaaa")
@@ -161,9 +163,14 @@ def test_a_partition_that_is_added_after_replay_is_no_second_loss(new_job, topic
     feed_partition(job, topics, 1, "bbbb")
     assert job.service.run(failpoint="settle-before-commit:kill") == -9
     create_again(topics, output, partitions=1)
-    assert recover("replay", job.service.file, "--yes").code == 0
+    with contextlib.closing(sqlite3.connect(job.service.ledger)) as ledger, ledger:
+        old_id, = ledger.execute("SELECT topic_id FROM oncesink_output WHERE partition = 1").fetchall()
+        assert recover("replay", job.service.file, "--yes").code == 0
+        if as_0_6:
+            ledger.execute("UPDATE oncesink_output SET topic_id = ? WHERE partition = 1", old_id)
     topics("add_partitions", topic=output, count=2)
     run_to_end(job)
+    assert ("may have lost records" in job.service.log()) == as_0_6
     assert values_of(job, topics) == ["aaaa", "bbbb"]
 
 
