@@ -29,7 +29,7 @@ bool lost_refuse_aborted(const struct topics *topics, const struct ledger_output
                          struct err *err);
 
 /* The same if an output of the definition was created again, without a partition in which the
- * ledger's `rows` have records. A job that has gone on with the new topic isn't stopped. */
+ * ledger's `rows` have records. It passes if they have records in the new topic, too. */
 MUST_CHECK bool lost_check_partitions(const struct topics *topics,
                                       const struct definition *definition,
                                       const struct ledger_outputs *rows, struct err *err);

@@ -142,6 +142,21 @@ def test_a_partition_that_the_new_topic_lacks_is_a_loss(new_job, topics, mode, c
     assert values_of(job, topics) == (["bbbb"] if command == "accept-loss" else ["aaaa", "bbbb"])
 
 
+@pytest.mark.parametrize("partitions", [1, 2])
+def test_rewind_decides_no_loss(new_job, topics, partitions):
+    """What lies before its target would stay lost in silence."""
+    job = make(new_job, "idempotent")
+    for value in ("aaaa", "bbbb"):
+        feed_partition(job, topics, 1, value)
+    run_to_end(job)
+    create_again(topics, *job.outputs, partitions=partitions)
+    assert recover("rewind", job.service.file, "--to", f"{job.name}-in[1]=1", "--yes").code == 0
+    refuse_to_run(job, "[1] has lost records")
+    assert recover("replay", job.service.file, "--yes").code == 0
+    run_to_end(job)
+    assert values_of(job, topics) == ["aaaa", "bbbb"]
+
+
 def test_a_job_that_has_missed_that_loss_goes_on_and_replay_warns(new_job, topics):
     """The ledger is as 0.6 leaves it."""
     job = make(new_job, "idempotent")
