@@ -73,8 +73,8 @@ static bool take_range(struct ledger *ledger, sqlite3_stmt *row, struct audit_ra
     return ok;
 }
 
-/* A record that was sent again names a later batch than its own. One that names an earlier batch is
- * of a batch that was deleted, and of an older topic with this name.
+/* A record that was sent again names a later batch than its own. One that names an earlier batch
+ * may be of a batch that was deleted, and of an older topic with this name.
  * When a topic was forgotten in the middle of a batch, only a jump tells that the batch had it. */
 static bool find_other_range(struct ledger *ledger, const struct provenance *record, int64_t above,
                              struct audit_range *range_out, struct err *err)
@@ -89,6 +89,23 @@ static bool find_other_range(struct ledger *ledger, const struct provenance *rec
                                   "AND partition = ?3 AND rewound = 0) ORDER BY batch LIMIT 1",
                                   record->batch, record->topic, record->partition, record->offset,
                                   above),
+                      range_out, err);
+}
+
+/* replay also sends what the batch in doubt had delivered, and names the batch before it. */
+static bool find_recovered_range(struct ledger *ledger, const struct provenance *record,
+                                 struct audit_range *range_out, struct err *err)
+{
+    return take_range(ledger,
+                      ledger_rows(ledger, err,
+                                  "SELECT batch, from_offset, until_offset FROM "
+                                  "oncesink_batch_range JOIN oncesink_batch USING (batch) "
+                                  "WHERE batch = ?1 + 1 AND outcome = 'recovered' AND topic = ?2 "
+                                  "AND partition = ?3 AND from_offset <= ?4 AND until_offset > ?4 "
+                                  "AND EXISTS (SELECT 1 FROM oncesink_batch WHERE batch = ?1) "
+                                  "AND NOT EXISTS (SELECT 1 FROM oncesink_jump WHERE batch = ?1 "
+                                  "AND topic = ?2 AND partition = ?3 AND to_offset < from_offset)",
+                                  record->batch, record->topic, record->partition, record->offset),
                       range_out, err);
 }
 
@@ -107,7 +124,8 @@ bool ledger_audit_range(void *arg, const struct provenance *record, int64_t abov
                       range_out, err) &&
            (range_out->batch != 0 || find_other_range(ledger, record, above, range_out, err)) &&
            (range_out->batch != 0 || above == 0 ||
-            find_other_range(ledger, record, 0, range_out, err));
+            find_other_range(ledger, record, 0, range_out, err)) &&
+           (range_out->batch != 0 || find_recovered_range(ledger, record, range_out, err));
 }
 
 bool ledger_audit_parts(struct ledger *ledger, int64_t batch, struct ledger_audit_part **parts_out,

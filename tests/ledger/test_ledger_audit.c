@@ -66,6 +66,43 @@ static void a_record_belongs_to_the_batch_that_has_read_it(void **state)
     ledger_close(ledger);
 }
 
+static void recover_batch(struct ledger *ledger, int64_t number, int64_t from)
+{
+    struct batch batch;
+    struct outcome outcome;
+    struct err err = {0};
+
+    sample_batch(&batch, number, PARTITIONS, from, SIZE);
+    must_plan(ledger, &batch);
+    outcome_make(&outcome, &batch);
+    outcome.settlement.recovered = true;
+    must(ledger_begin(ledger, &err));
+    must(ledger_settle(ledger, &outcome.settlement, &err));
+    must(ledger_commit(ledger, &err));
+    outcome_free(&outcome);
+    batch_deinit(&batch);
+}
+
+static void a_replayed_record_may_name_the_batch_before_a_recovered_one(void **state)
+{
+    struct ledger *ledger = live();
+    struct ledger_input back = {.topic = (char *)(uintptr_t) "a", .next_offset = 0};
+    struct err err = {0};
+
+    (void)state;
+    recover_batch(ledger, 4, 300);
+    assert_int_equal(batch_of(ledger, 3, 350, 0), 4);
+    assert_int_equal(batch_of(ledger, 2, 350, 0), 0);
+    must(ledger_begin(ledger, &err));
+    for (back.partition = 0; back.partition < PARTITIONS; back.partition++) {
+        must(ledger_input_put(ledger, &back, &err));
+    }
+    must(ledger_commit(ledger, &err));
+    recover_batch(ledger, 5, 0);
+    assert_int_equal(batch_of(ledger, 4, 50, 0), 0); /* of the topic that was forgotten */
+    ledger_close(ledger);
+}
+
 static void settled_batches_tell_their_records(void **state)
 {
     struct ledger *ledger = live();
@@ -99,6 +136,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(a_record_belongs_to_the_batch_that_has_read_it, place_setup,
                                         place_teardown),
+        cmocka_unit_test_setup_teardown(a_replayed_record_may_name_the_batch_before_a_recovered_one,
+                                        place_setup, place_teardown),
         cmocka_unit_test_setup_teardown(settled_batches_tell_their_records, place_setup,
                                         place_teardown),
     };

@@ -30,7 +30,8 @@ static void warn_of_offsets(const struct replay *replay, size_t index)
     if (began->after_batch != 0) {
         answer_add(&survey->answer,
                    "%s[%d] went back to a lower offset, as a topic that is created again does. "
-                   "What was copied before that isn't sent again.",
+                   "What was copied before that isn't sent again. If it is still the same topic, "
+                   "rewind --to sends that, with duplicates of what the outputs have.",
                    input->topic, (int)input->partition);
     } else if (has_none_left && began->offset > input->log[OFFSET_LOG_START]) {
         answer_add(&survey->answer,

@@ -189,6 +189,39 @@ def test_a_partition_that_is_added_after_replay_is_no_second_loss(new_job, topic
     assert values_of(job, topics) == ["aaaa", "bbbb"]
 
 
+@pytest.mark.parametrize("command, there", [("replay", 2), ("accept-loss", 0)])
+def test_audit_counts_what_replay_has_sent_of_the_batch_in_doubt(new_job, topics, command, there):
+    job = make(new_job, "transactional")
+    feed_partition(job, topics, 1, "aaaa")
+    run_to_end(job)
+    feed_partition(job, topics, 1, "bbbb")
+    assert job.service.run(failpoint="settle-before-commit:kill") == -9
+    create_again(topics, *job.outputs)
+    assert recover(command, job.service.file, "--yes").code == 0
+    run_to_end(job)
+    found = recover("audit", job.service.file, "--json").json()
+    assert (len(values_of(job, topics)), found["there"], found["different"]) == (there, there, 2 - there)
+
+
+def test_replay_tells_the_way_out_of_a_rewind_that_a_backup_lacks(new_job, topics):
+    """To the older ledger, it looks like an input that was created again."""
+    job = make(new_job, "idempotent")
+    for value in ("aaaa", "bbbb"):
+        feed_partition(job, topics, 1, value)
+    run_to_end(job)
+    backup = copy_of(job.service)
+    feed_partition(job, topics, 1, "cccc")
+    run_to_end(job)
+    assert recover("rewind", job.service.file, "--to", f"{job.name}-in[1]=1", "--yes").code == 0
+    create_again(topics, *job.outputs)
+    put_back(job.service, backup)
+    assert recover("reconcile", job.service.file, "--yes").code == 0
+    assert "rewind --to sends that" in recover("replay", job.service.file, "--yes").text
+    assert recover("rewind", job.service.file, "--to", f"{job.name}-in[1]=0", "--yes").code == 0
+    run_to_end(job)
+    assert values_of(job, topics) == ["aaaa", "bbbb", "cccc"]
+
+
 def test_replay_tells_how_to_create_a_missing_output(new_job, topics):
     job = make(new_job, "idempotent")
     output, = job.outputs
