@@ -8,6 +8,7 @@
 With Cluster(proxied=True), Proxy(cluster.nodes) stands before them (proxy.py), at cluster.proxied_bootstrap.
 """
 
+import os
 import signal
 
 from kafka import Kafka
@@ -22,6 +23,8 @@ class Node(Kafka):
     def pause(self):
         """Its process stands still; its connections stay."""
         self.process.send_signal(signal.SIGSTOP)
+        # Its threads may write on until the signal has reached each of them.
+        os.waitid(os.P_PID, self.process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
     def resume(self):
         self.process.send_signal(signal.SIGCONT)
