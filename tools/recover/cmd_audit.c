@@ -178,7 +178,7 @@ static bool read_records(struct reading *reading, struct survey_partition *outpu
 
 /* Batches follow one another in an output. We look at some offsets, each eight times as far from
  * the log's end as the one before. Reading begins at the first offset found whose records are all
- * of batches before `first`. */
+ * of batches before `first`. Copies that replay has sent of `first` may name the one before it. */
 static bool choose_start(struct reading *reading, struct survey_partition *output,
                          int64_t *from_out, struct err *err)
 {
@@ -190,7 +190,7 @@ static bool choose_start(struct reading *reading, struct survey_partition *outpu
         if (!read_records(reading, output, end - step, end - step + PROBE, on_probe, err)) {
             return false;
         }
-        if (reading->highest > 0 && reading->highest < reading->first) {
+        if (reading->highest > 0 && reading->highest < reading->first - 1) {
             *from_out = end - step;
             return true;
         }

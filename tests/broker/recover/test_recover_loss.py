@@ -203,6 +203,20 @@ def test_audit_counts_what_replay_has_sent_of_the_batch_in_doubt(new_job, topics
     assert (len(values_of(job, topics)), found["there"], found["different"]) == (there, there, 2 - there)
 
 
+def test_audit_from_a_replayed_batch_reads_all_of_it(new_job, topics):
+    """Its copies name the batch before it, and are more than audit's first step back."""
+    job = make(new_job, "transactional")
+    job.feed(100)
+    run_to_end(job)
+    job.feed(30_000, first=100)
+    assert job.service.run(failpoint="settle-before-commit:kill") == -9
+    create_again(topics, *job.outputs)
+    assert recover("replay", job.service.file, "--yes").code == 0
+    run_to_end(job)
+    found = recover("audit", job.service.file, "--from-batch", "2", "--json").json()
+    assert (found["batches"], found["there"], found["records"]) == (1, 1, 30_000)
+
+
 def test_replay_tells_the_way_out_of_a_rewind_that_a_backup_lacks(new_job, topics):
     """To the older ledger, it looks like an input that was created again."""
     job = make(new_job, "idempotent")
