@@ -113,8 +113,9 @@ class Drift:
         """Returns when the command has taken its first look. It goes on when the job has run."""
         self.produce("gate", [({"id": 1}, None)])
         started = self.start(command, "--wait", 0, *arguments)
+        # It reads that table before its first look, too, but the offsets only while it waits.
         self.copy.await_rows("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid() "
-                             "AND query LIKE '%FROM oncesink_job%'", [(1,)])
+                             "AND query LIKE '%FROM oncesink_job, jsonb_to_recordset(offsets)%'", [(1,)])
         return started
 
     def finish(self, command):
