@@ -308,9 +308,10 @@ def test_partitions_are_added(new_members, topics):
         topics("add_partitions", topic=name, count=4)
     new = {name: [2, 3] for name in members.inputs}
     topics("feed", topics=new, count=1000, seed=4)
+    # If it gets an old partition, it learns of the new ones only with its next metadata.
+    await_true("it knows of them", lambda: "input partitions are new" in members[2].log())
     members.end_feed()
     members.finish(members.sent + 1000, counts={name: [2, 4] for name in members.outputs})
-    assert "input partitions are new" in members[2].log(), members.stories()
 
 
 def test_what_is_added_while_the_members_restart_is_read(new_members, topics):
