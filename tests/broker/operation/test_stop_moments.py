@@ -135,12 +135,16 @@ def test_stops_at_random_moments_plan_nothing_after_the_signal(new_job, mode):
 def test_forced_stops_at_random_moments_leave_one_batch_at_most_to_the_next_start(new_job, mode):
     job = busy(new_job, mode)
     job.service.settings.update({"shutdown.graceful": "false", "recovery.settle.ms": 0})
-    count = STOPS * 20 * BATCH
-    job.feed(count, style="plain", size=10)
+    each = 20 * BATCH
     drawn = random.Random(7)
     in_doubt = 0
-    for _ in range(STOPS):
-        job.service.start()
+    for number in range(STOPS):
+        job.feed(each, first=number * each, style="plain", size=10)
+        if number % 2:      # on a busy machine, the others come before the first batch
+            job.service.start(delay_us=5000)
+            job.service.await_log(r"batch \d+ settled", 120 * SLOWNESS)
+        else:
+            job.service.start()
         time.sleep(drawn.uniform(0, 0.4))
         job.service.terminate()
         asked = wall_ms()
@@ -150,9 +154,10 @@ def test_forced_stops_at_random_moments_leave_one_batch_at_most_to_the_next_star
         in_doubt += left is not None
         assert re.search(rf"batch {left['batch']} is unsettled" if left
                          else "everything is settled", job.service.log()), job.service.log_tail()
+    print(f"{in_doubt} of {STOPS} stops left a batch in doubt")
     assert in_doubt > 0
     job.service.settings["recovery.settle.ms"] = 1000
-    relay_the_rest(job, count)
+    relay_the_rest(job, STOPS * each)
 
 
 @pytest.mark.parametrize("goes", [True, False], ids=["goes", "stays"])
