@@ -93,6 +93,8 @@ static void a_replayed_record_may_name_the_batch_before_a_recovered_one(void **s
     recover_batch(ledger, 4, 300);
     assert_int_equal(batch_of(ledger, 3, 350, 0), 4);
     assert_int_equal(batch_of(ledger, 2, 350, 0), 0);
+    must(ledger_prune(ledger, 1, &err));
+    assert_int_equal(batch_of(ledger, 3, 350, 0), 0); /* nothing tells what followed batch 3 */
     must(ledger_begin(ledger, &err));
     for (back.partition = 0; back.partition < PARTITIONS; back.partition++) {
         must(ledger_input_put(ledger, &back, &err));
