@@ -8,25 +8,27 @@ setup() {
     cd "$root"
 }
 
-# A heading as GitHub's link to it: lower case, spaces become '-', punctuation goes.
-anchors_of() {
-    sed -n 's/^##* //p' "$1" | tr '[:upper:]' '[:lower:]' | sed 's/[^a-z0-9 _-]//g; s/ /-/g'
-}
-
 @test "every link leads to a file, and to a heading in it" {
-    links=0
-    while IFS= read -r page; do
-        while IFS= read -r link; do
-            file=${link%%#*}
-            [ -n "$file" ] && file=$(dirname "$page")/$file || file=$page
-            [ -e "$file" ] || { echo "$page: no $link"; return 1; }
-            if [[ $link == *"#"* ]]; then
-                anchors_of "$file" | grep -qxF -- "${link#*#}" || { echo "$page: no heading $link"; return 1; }
-            fi
-            links=$((links + 1))
-        done < <(grep -oE '\]\([^) ]+\)' "$page" | sed 's/^](//; s/)$//' | grep -vE '^https?:' || true)
-    done < <(git ls-files -co --exclude-standard '*.md')
-    [ "$links" -ge 10 ]
+    /usr/bin/python3 - <<'END'
+import pathlib, re, subprocess
+
+def anchors_of(page):
+    """A heading as GitHub's link to it: lower case, spaces become '-', punctuation goes."""
+    return [re.sub("[^a-z0-9 _-]", "", heading.lower()).replace(" ", "-")
+            for heading in re.findall(r"^#+ (.+)", page.read_text(), re.M)]
+
+pages = subprocess.check_output(["git", "ls-files", "-co", "--exclude-standard", "*.md"], text=True).splitlines()
+wrong, links = [], 0
+for page in map(pathlib.Path, pages):
+    for link in re.findall(r"\]\((?!https?:)([^)\s]+)\)", page.read_text()):
+        name, has_anchor, anchor = link.partition("#")
+        file = page.parent / name if name else page
+        if not file.exists() or has_anchor and anchor not in anchors_of(file):
+            wrong.append(f"{page}: no {link}")
+        links += 1
+assert not wrong, "\n".join(wrong)
+assert links >= 10
+END
 }
 
 # A citation is "PAGE(7)", "man PAGE", or "PAGE(7), HEADING". It may run over several lines.
