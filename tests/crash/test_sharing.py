@@ -297,7 +297,7 @@ def test_a_partition_moves_in_the_middle_of_a_long_batch(new_members):
 
 
 def test_partitions_are_added(new_members, topics):
-    """One of them goes to a member that had nothing to do."""
+    """While one member has nothing to do."""
     members = new_members(count=3, partitions=2)
     members.feed_on(RATE)
     members.start(0, 1)
