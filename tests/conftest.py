@@ -33,19 +33,25 @@ jvm_options.append(SHORT_LIVED)
 
 _numbers = itertools.count(1)
 
-# CI leaves these out. Clusters whose leaders move are in crash/test_cluster.py, kills at any moment in
-# crash/test_kills.py and crash/test_sharing.py, kills between two clusters in broker/topics/test_two_clusters.py; how
-# much an idle job, a fetch or a slow reader costs is measured by tests/bench, too;
-# the rate limits' rules are in unit/test_plan_limits.c.
+# CI leaves these out, to stay within an hour. Most are about costs, deployments, or servers that are slow or move.
+# Clusters whose leaders move are also in crash/test_cluster.py, kills at any moment in crash/test_kills.py and
+# crash/test_sharing.py, kills between two clusters in broker/topics/test_two_clusters.py, a real Debezium in
+# broker/tables/test_debezium.py, and the rate limits' rules in unit/test_plan_limits.c.
 collect_ignore = [] if FULL else [f"{name}.py" for name in (
-    "broker/faults/test_attack_broker", "broker/faults/test_attack_chaos", "broker/faults/test_coordinator_moves",
-    "broker/faults/test_leader_moves", "broker/faults/test_log_ends", "broker/faults/test_read_timeouts",
-    "broker/faults/test_speculation", "broker/groups/test_idle_marks", "broker/limits/test_fetch_wait",
+    "broker/faults/test_attack_broker", "broker/faults/test_attack_chaos", "broker/faults/test_brokers_change",
+    "broker/faults/test_coordinator_moves", "broker/faults/test_leader_moves", "broker/faults/test_log_ends",
+    "broker/faults/test_read_timeouts", "broker/faults/test_slow_line", "broker/faults/test_speculation",
+    "broker/groups/test_idle_marks", "broker/limits/test_fetch_duration", "broker/limits/test_fetch_wait",
     "broker/limits/test_footprint", "broker/limits/test_memory", "broker/limits/test_rate_rules",
-    "broker/limits/test_requests", "broker/limits/test_slow_sink", "broker/operation/test_kubernetes_api",
-    "broker/operation/test_package", "broker/tables/test_extensions", "broker/topics/test_many_topics",
-    "broker/operation/test_archive", "crash/test_between_clusters", "crash/test_far_cluster",
-    "crash/test_sharing_storm")]
+    "broker/limits/test_requests", "broker/limits/test_round_trips", "broker/limits/test_slow_sink",
+    "broker/limits/test_threads", "broker/operation/test_archive", "broker/operation/test_grafana",
+    "broker/operation/test_kubernetes", "broker/operation/test_kubernetes_api", "broker/operation/test_lag_seconds",
+    "broker/operation/test_package", "broker/recover/test_recover_guest", "broker/tables/test_database_cost",
+    "broker/tables/test_debezium_partitions", "broker/tables/test_debezium_procedures",
+    "broker/tables/test_extensions", "broker/tables/test_large_batches", "broker/tables/test_mysql_guide",
+    "broker/tables/test_random_keys", "broker/tables/test_shared_backlog", "broker/tables/test_without_sql",
+    "broker/topics/test_many_topics", "broker/topics/test_plain_copy", "crash/test_between_clusters",
+    "crash/test_far_cluster", "crash/test_sharing_storm")]
 
 
 @pytest.fixture(scope="session")

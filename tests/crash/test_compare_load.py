@@ -3,8 +3,8 @@
 CI: 5,000 accounts, 2 runs of compare, and 2 kills each of the job and of repair. ONCESINK_FULL=1: 100,000 accounts, 20
 runs, 20 kills each, and the kills with three members, too. ONCESINK_SEED=N draws the same changes and moments again.
 
-The last test pauses the connector, and has partitions and tables without a key. CI: the rounds of FIRST_ROUNDS. With
-ONCESINK_FULL=1 random rounds follow, and new sources with the next seeds, for 30 minutes or for ONCESINK_MINUTES=N.
+The last test pauses the connector, and has partitions and tables without a key. It needs ONCESINK_FULL=1. After
+FIRST_ROUNDS random rounds follow, and new sources with the next seeds, for 30 minutes or for ONCESINK_MINUTES=N.
 """
 
 import collections
@@ -23,7 +23,7 @@ from campaign import MINUTES
 from copies import EQUAL_S_MAX, await_equal, guide_connector, guide_reader, whole_database
 from debezium import Capture, Connect
 from drifting import CHANGES, DELETES, KEYS, ROOTS, Tables
-from full import FULL
+from full import FULL, in_full_size
 from kafka import die_with_parent
 from manual import blocks
 from pgbench import initialize, load
@@ -385,7 +385,7 @@ class PausingScene(Scene):
         self.pause(round_.is_paused)
 
         tables.change(round_.changes)
-        is_hasty = round_.is_paused and (not FULL or self.draw.random() < 0.7)     # else it waits long for the heartbeat
+        is_hasty = round_.is_paused and self.draw.random() < 0.7     # else it waits long for the heartbeat
         code, said = self.ask("compare", "--strict", waits_s=[0] if is_hasty else WAITS_S)
         if round_.changes and not round_.is_paused:
             self.catch_up()
@@ -430,9 +430,10 @@ class PausingScene(Scene):
         self.service.stop()
 
 
+@in_full_size
 def test_equal_is_true_and_repair_does_no_harm_though_the_connector_pauses(connect, logical_postgres, postgres, tmp_path):
     seed, counts = new_seed(), collections.Counter()
-    until = time.monotonic() + (60 * MINUTES if FULL else 0)
+    until = time.monotonic() + 60 * MINUTES
     while not counts or time.monotonic() < until:
         print(f"\nONCESINK_SEED={seed}; its story is {tmp_path}/pauses{seed}.txt", flush=True)
         source, copy = (server.create(f"pauses{seed}") for server in (logical_postgres, postgres))

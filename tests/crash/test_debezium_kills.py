@@ -12,6 +12,7 @@ import time
 import pytest
 
 from copies import await_equal, guide_settings
+from full import in_full_size
 from pgbench import initialize, load
 from seed import new_seed
 from service import SLOWNESS
@@ -73,6 +74,7 @@ def add_table(source, number):
                f"INSERT INTO added{number} SELECT id, 'new' FROM generate_series(1, 100) id")
 
 
+@in_full_size
 def test_three_members_with_a_pattern_copy_a_database_that_gains_tables(source, new_capture, database, whole_database_job,
                                                                         topics, tmp_path, full):
     """The guide's job, with two more settings. Each kill deletes a ledger. A member looks for topics at its start, and

@@ -334,6 +334,7 @@ def test_what_is_added_while_the_members_restart_is_read(new_members, topics):
     members.finish(600, counts={name: [2, 3] for name in members.outputs})
 
 
+@in_full_size
 def test_a_member_that_has_left_in_vain_soon_stays(new_members, proxied, peer):
     """A consumer has one of the two partitions. The group's answer says that nobody has it, whoever leaves."""
     kafka, proxy = proxied

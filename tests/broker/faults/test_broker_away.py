@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from full import in_full_size
+from full import FULL, in_full_size
 from kafka import Kafka
 
 COUNT = 12_000
@@ -42,7 +42,7 @@ def goes_on(job, pid):
     job.assert_exactly_once(COUNT + 300)
 
 
-@pytest.mark.parametrize("how", ["kill", "stop"])
+@pytest.mark.parametrize("how", ["kill", "stop"] if FULL else ["kill"])
 def test_a_broker_that_restarts_in_mid_batch(own, job, how):
     in_mid_batch(job)
     getattr(own, how)()
@@ -50,11 +50,12 @@ def test_a_broker_that_restarts_in_mid_batch(own, job, how):
     goes_on(job, job.service.pid)
 
 
-def test_a_broker_that_is_away_for_a_while(own, job, full):
-    """60 s in full size, 10 s in CI; away from the middle of a batch on."""
+@in_full_size
+def test_a_broker_that_is_away_for_a_while(own, job):
+    """From the middle of a batch on."""
     in_mid_batch(job)
     own.kill()
-    time.sleep(60 if full else 10)
+    time.sleep(60)
     assert job.service.running(), job.service.log_tail()
     own.start()
     goes_on(job, job.service.pid)

@@ -7,6 +7,7 @@ import time
 
 import pytest
 
+from full import in_full_size
 from job import MODES
 from kafka import Kafka
 from proxy import Api, Proxy, answer, cut_after, cut_before, delay, hold, let_pass
@@ -158,6 +159,7 @@ def test_the_outputs_cluster_says_what_is_old(new_job, peer, proxied):
     assert rule.hits
 
 
+@in_full_size
 def test_records_become_old_while_their_broker_is_away(new_copy):
     memory_s = 6
     with forgetful(memory_s) as kafka, Proxy([kafka]) as proxy:

@@ -2,7 +2,6 @@
 
 import pytest
 
-from full import in_full_size
 from job import MODES
 from proxy import Api, delay, let_pass
 from service import PATCHED
@@ -57,7 +56,6 @@ def test_the_requests_of_many_partitions_share_a_round_trip(far_job, proxied, mo
     batches.job.assert_exactly_once(batches.fed)
 
 
-@in_full_size
 def test_requests_that_wait_in_line_dont_time_out_and_become_fewer(far_job, proxied):
     batches = Batches(far_job(PARTITIONS, {"request.timeout.ms": 4000}), proxied[1])
     batches.await_half_in_flight()
@@ -69,7 +67,6 @@ def test_requests_that_wait_in_line_dont_time_out_and_become_fewer(far_job, prox
     assert "timed out" not in batches.job.service.log().lower()
 
 
-@in_full_size
 def test_a_user_can_still_ask_for_one_request_at_a_time(far_job, proxied):
     batches = Batches(far_job(PARTITIONS, {"max.in.flight.requests.per.connection": 1}), proxied[1])
     assert batches.most_in_flight(let_pass()) == 1

@@ -7,7 +7,6 @@ import time
 import pytest
 
 from control_group import TaskLimit
-from full import FULL
 from job import MODES
 from job_status import LISTEN, TOLD_S, await_not_told, await_past, await_told, get
 from manager import Manager
@@ -24,7 +23,7 @@ def mends(limit):
     return f"systemctl set-property {limit.folder.name} TasksMax={limit.limit + 100}"
 
 
-@pytest.mark.parametrize("mode", MODES if FULL else ["transactional"])
+@pytest.mark.parametrize("mode", MODES)
 def test_too_few_threads_are_named_until_there_are_enough(new_job, mode):
     """Each run may have some more. What one that stopped in mid-batch has left is finished by the next."""
     job = new_job(settings=MODES[mode])
@@ -43,7 +42,7 @@ def test_too_few_threads_are_named_until_there_are_enough(new_job, mode):
     job.assert_exactly_once(300)
 
 
-@pytest.mark.parametrize("mode", MODES if FULL else ["transactional"])
+@pytest.mark.parametrize("mode", MODES)
 def test_a_service_waits_until_it_may_have_enough_threads(new_job, tmp_path, mode):
     """Any of its clients may be the one that is refused. Each time the limit is raised by a little."""
     job = new_job(settings={"http.listen": LISTEN, **MODES[mode]})

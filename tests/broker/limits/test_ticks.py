@@ -231,6 +231,7 @@ def test_a_broker_that_dies_and_comes_back_after_many_ticks_lifts_no_cap(own, pe
     job.assert_exactly_once(3000)
 
 
+@in_full_size
 def test_a_broker_that_stands_still_for_less_than_ten_ticks_delays_them_and_none_is_lost(own, peer, new_job):
     job = new_job(at=peer.at(own.bootstrap), settings={"batch.interval.ms": 1500, "rate.max.per.partition": 100})
     job.feed(9000, style="plain")

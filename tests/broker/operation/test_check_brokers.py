@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 
+from full import in_full_size
 from service import program
 
 
@@ -137,6 +138,7 @@ def test_what_compression_saves_is_told(new_job, style, outputs, settings, line,
     assert bool(re.search("(?m)^ +[?] .*producer.compression.type = lz4", said.stdout)) == warned, said
 
 
+@in_full_size
 def test_brokers_that_do_not_answer_are_named(new_job):
     job = new_job()
     job.service.settings["bootstrap.servers"] = "127.0.0.1:1"

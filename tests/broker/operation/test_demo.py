@@ -59,6 +59,7 @@ def new_demo():
         yield start
 
 
+@in_full_size
 def test_it_ends_with_equal_tables_and_keeps_them_up_to_date_until_ctrl_c(new_demo):
     demo = new_demo("--keep")
     demo.read_until("Ctrl-C")

@@ -14,7 +14,6 @@ import urllib.request
 import pytest
 
 import prometheus_text
-from full import in_full_size
 from job import Job
 from job_status import LISTEN, address, get
 from kafka import cache_dir, die_with_parent, free_ports
@@ -112,7 +111,6 @@ def test_any_misspelt_word_is_found(exposed):
         assert faults(query, legend.replace("}}", "x}}", 1), exposed), legend
 
 
-@in_full_size
 def test_prometheus_has_an_answer_to_each_query(jobs, tmp_path):
     job, ended = jobs
     (tmp_path / "metrics").write_text(ended + KUBELETS)

@@ -11,6 +11,7 @@ import time
 import pytest
 
 import prometheus_text
+from full import in_full_size
 from kafka import classpath, die_with_parent
 from machine import CHECKOUT, Machine
 from manual import blocks
@@ -135,6 +136,7 @@ def grant(secured, folder, *lines):
     assert ran.returncode == 0, ran.stdout
 
 
+@in_full_size
 def test_the_sample_runs_with_a_password_and_the_permissions_of_the_manual(at, machine, secured, tmp_path):
     at("password", user="orders", password=PASSWORD)
     grant(secured, tmp_path, blocks("oncesink-security.7", "PERMISSIONS IN KAFKA")[0])
@@ -200,6 +202,7 @@ def test_a_second_job_has_its_settings_from_the_first(at, machine, secured):
     at("delete_topics", topics=list(topics))
 
 
+@in_full_size
 def test_a_stale_and_a_lost_ledger_are_mended_as_the_manual_tells(at, machine, secured):
     """oncesink-troubleshooting(7): its commands as they stand there, typed by root."""
     edit(machine, broker_address(secured.bootstrap))

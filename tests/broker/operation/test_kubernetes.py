@@ -8,7 +8,6 @@ import socket
 import pytest
 
 from comparing import Drift
-from full import in_full_size
 from manual import blocks
 from peer import PeerError
 from pods import MANIFESTS, PAGE, Node, manifest
@@ -196,7 +195,6 @@ def test_pods_without_volumes_fill_postgres_and_retry(at, node, database):
     database.await_rows("SELECT count(*), count(DISTINCT id) ids FROM orders", [(COUNT, COUNT)])
 
 
-@in_full_size
 def test_the_repair_pod_mends_a_copy_without_the_ledger(at, node, source, database):
     at("acls", user="orders", acls=[["topic", "shop.", right, "prefixed"] for right in ("read", "describe_configs")])
     source.run("CREATE ROLE reader LOGIN PASSWORD 'read' IN ROLE pg_read_all_data")

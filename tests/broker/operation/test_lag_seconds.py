@@ -13,7 +13,6 @@ import yaml
 
 import prometheus_text
 from debezium import FORMS
-from full import in_full_size
 from job import noise
 from job_status import LISTEN, address, get
 from kafka import cache_dir, die_with_parent, free_ports
@@ -123,7 +122,6 @@ def test_an_event_counts_as_applied_only_when_postgresql_has_it(new_case, databa
     service.stop()
 
 
-@in_full_size
 def test_the_manuals_alert_tells_a_stopped_debezium_from_an_idle_source(source, new_capture, new_copy, connect, name,
                                                                         tmp_path):
     limit_s = 15

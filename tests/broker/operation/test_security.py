@@ -15,6 +15,7 @@ import time
 
 import pytest
 
+from full import FULL
 from job import Job
 from job_status import LISTEN, await_told
 from kafka import die_with_parent
@@ -554,7 +555,7 @@ def test_an_input_that_comes_while_sql_runs_isnt_mixed_up_with_another(at, new_j
     assert [tuple(row) for row in rows] == [(a, COUNT // 2, COUNT // 2), (z, 3 * COUNT // 2, 3 * COUNT // 2)]
 
 
-@pytest.mark.parametrize("meanwhile", ["runs", "has read it all", "is killed", "is frozen"])
+@pytest.mark.parametrize("meanwhile", ["runs", "has read it all", "is killed", "is frozen"] if FULL else ["is killed"])
 def test_a_topic_that_is_forbidden_between_two_transactions_of_a_batch(at, new_job, meanwhile):
     """Its offset in the group can't be read then, but its records can."""
     job = new_job(inputs={"in": 1, "more": 1}, outputs={"in_out": 1, "more_out": 1}, route="{topic}_out",

@@ -233,7 +233,8 @@ def test_a_stop_with_the_broker_away_between_batches_ends_in_order(own, peer, ne
     relay_the_rest(job, 600)
 
 
-@pytest.mark.parametrize("mode", BOTH if FULL else BOTH[1:])
+@in_full_size
+@pytest.mark.parametrize("mode", BOTH)
 def test_a_stop_with_the_broker_away_in_mid_batch_is_forced_in_time(own, peer, new_job, mode):
     job = new_job(at=peer.at(own.bootstrap), settings={**MODES[mode], "shutdown.timeout.ms": 2000})
     job.feed(3000)

@@ -4,6 +4,8 @@ import re
 import signal
 import time
 
+from full import in_full_size
+
 
 def in_mid_batch(job, delay_us=2000, **start):
     """Starts a job whose batch takes seconds, and returns when a batch is half delivered."""
@@ -136,6 +138,7 @@ def test_sigusr1_logs_the_state_and_changes_nothing(new_job):
     job.service.stop()
 
 
+@in_full_size
 def test_a_topic_that_stays_missing_is_named(new_job, topics):
     job = new_job()
     topics("delete_topics", topics=[f"{job.name}-out"])

@@ -5,6 +5,7 @@ import shutil
 
 import pytest
 
+from full import FULL
 from job import MODES
 from orders import is_bad, revenue
 from recover import (copy_of, do, ends, follow, put_away, put_back, recover, refuse_to_run, refused, run_to_end,
@@ -127,7 +128,7 @@ def assert_all_there(job, count, again):
 
 
 @pytest.mark.parametrize("mode", MODES)
-@pytest.mark.parametrize("kept_at", ["settled", "staged"])
+@pytest.mark.parametrize("kept_at", ["settled", "staged"] if FULL else ["staged"])
 def test_a_restored_ledger_keeps_its_tables_and_goes_on_from_its_offsets(new_orders, topics, mode, kept_at):
     job = new_orders(mode=mode)
     job.feed(COUNT)

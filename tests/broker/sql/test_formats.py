@@ -12,6 +12,7 @@ import pytest
 
 import format_fixtures
 from debezium import Apicurio
+from full import in_full_size
 from provider import openssl
 from registry import Registry
 from serializers import Serializers
@@ -164,6 +165,7 @@ def test_sql_reads_and_writes_what_confluents_serializers_do(new_job, confluent,
     assert job.rows("SELECT path FROM oncesink_schema ORDER BY 1")
 
 
+@in_full_size
 def test_a_real_registry_serves_each_format(new_job, topics):
     """Apicurio answers with a Protobuf descriptor as it was registered. The first record of each output is the
     serializer's own, and has registered the schema. That comes first, as Apicurio gives a schema the type of the first
@@ -294,6 +296,7 @@ def test_a_record_that_cannot_be_read_is_set_aside_with_its_bytes(new_job, confl
     assert "schema 99" in reasons[0] and "doesn't begin with the id" in reasons[1], reasons
 
 
+@in_full_size
 def test_a_registry_that_is_away_is_waited_for_and_told(new_job, confluent, registry):
     """Schemas that are known need none, not even at a start."""
     job = new_job(TABLE)

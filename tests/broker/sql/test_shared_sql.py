@@ -4,6 +4,7 @@ import subprocess
 
 import pytest
 
+from full import in_full_size
 from job import noise
 from recover import follow, recover
 from service import program
@@ -105,6 +106,7 @@ def test_a_batch_of_which_a_lone_process_has_sent_a_part_is_not_taken_over(new_j
     assert results(job) == list(range(count))
 
 
+@in_full_size
 def test_a_batch_that_outlasts_its_transaction_is_halved(new_job):
     """The broker looks for expired transactions only every few seconds."""
     count = 1000

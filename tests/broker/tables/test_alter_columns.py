@@ -9,6 +9,7 @@ import subprocess
 import pytest
 
 from events import BIGINT, DATE, DOUBLE, INSTANT, INT, INT16, REAL, TEXT, Table, decimal, enum, required
+from full import in_full_size
 from postgres import postgres_program
 from service import program
 from shared_sql import POD
@@ -116,6 +117,7 @@ def test_a_column_under_a_view_gets_one_warning(new_job, database):
     assert database.rows(TYPES) == [("integer",), ("bigint",)] and len(rows(database)) == 5
 
 
+@in_full_size
 @BOTH_WAYS
 @pytest.mark.parametrize("is_new", [False, True], ids=["wider column", "new column"])
 def test_a_locked_table_is_altered_later(new_job, database, shared, is_new):

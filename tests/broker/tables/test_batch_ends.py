@@ -18,6 +18,10 @@ from service import Service
 
 ROUNDS = 10 if FULL else 1
 RECORDS = 60 if FULL else 30    # of each table
+RULES = {"replace": {}, "merge": {"output.table.upsert": "merge"}, "version": {"output.table.version": "a"},
+         "first": {"output.table.upsert": "ignore"}, "ignore": {"output.table.deletes": "ignore"},
+         "mark": {"output.table.deletes": "mark", "output.table.deleted.column": "__deleted",
+                  "output.create.columns": "true"}}
 
 
 @pytest.fixture(params=range(ROUNDS))
@@ -84,12 +88,9 @@ def comparison(topics, own_topics, postgres, tmp_path, name, draw):
     return Comparison(topics, postgres, tmp_path, name, draw)
 
 
-@pytest.mark.parametrize("settings", [{}, {"output.table.upsert": "merge"}, {"output.table.version": "a"},
-                                      {"output.table.upsert": "ignore"}, {"output.table.deletes": "ignore"},
-                                      {"output.table.deletes": "mark", "output.table.deleted.column": "__deleted",
-                                       "output.create.columns": "true"}],
-                         ids=["replace", "merge", "version", "first", "ignore", "mark"])
-def test_tables_that_follow_topics_do_not_depend_on_batch_ends(comparison, settings):
+@pytest.mark.parametrize("rule", RULES if FULL else ["replace", "merge", "mark"])
+def test_tables_that_follow_topics_do_not_depend_on_batch_ends(comparison, rule):
+    settings = RULES[rule]
     has_version = "output.table.version" in settings
     refuses_soft = {"ignore", "mark"} & set(settings.values())
     comparison.feed({name: table for name, table in TABLES.items()

@@ -10,6 +10,7 @@ import sqlite3
 
 import pytest
 
+from full import FULL
 from job import MODES
 from recover import do, follow, recover
 
@@ -57,7 +58,7 @@ class Story:
 
 
 @pytest.mark.parametrize("mode", MODES)
-@pytest.mark.parametrize("staged", [False, True])
+@pytest.mark.parametrize("staged", [False, True] if FULL else [True])
 def test_a_restored_database_is_filled_again(new_case, database, mode, staged):
     story = Story(new_case, database, mode)
     story.case.feed((None, {"a": 4}))

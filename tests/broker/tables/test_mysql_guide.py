@@ -1,7 +1,7 @@
 """oncesink-mysql(7) works as it stands, behind a real Debezium, and `compare` answers each wrong use truly.
 
 Settings, SQL and commands come from the guide's text, and the users have only its grants.
-CI has MariaDB. ONCESINK_FULL=1 adds MySQL 8, and the tests that have to wait.
+Each test runs with MariaDB and with MySQL 8.
 """
 
 import concurrent.futures
@@ -18,7 +18,6 @@ import pytest
 
 from comparing import counts
 from debezium import MARK, Capture
-from full import in_full_size
 from manual import blocks, resembles
 from mysql import MariaDB
 from postgres import postgres_program
@@ -216,7 +215,6 @@ def test_a_paused_connector_is_named_beside_the_difference(shop):
     shop.compare(code=0)
 
 
-@in_full_size
 def test_a_stopped_job_is_no_difference(shop):
     shop.job.stop()
     try:
@@ -293,7 +291,6 @@ def repeating(step):
         running.result()
 
 
-@in_full_size
 def test_exactly_the_planted_faults_are_found_under_load(shop):
     shop.in_copy("""DELETE FROM orders WHERE id BETWEEN 501 AND 507; INSERT INTO orders (id) SELECT generate_series(2001, 2005);
                     UPDATE orders SET total = total + 0.01 WHERE id > 989""")
@@ -306,7 +303,6 @@ def test_exactly_the_planted_faults_are_found_under_load(shop):
     shop.compare(code=0)
 
 
-@in_full_size
 def test_a_new_snapshot_keeps_floats_only_with_the_longer_request(shop):
     shop.snapshot("places", shop.blocks("A new snapshot")[0].replace("orders", "places"))
     assert shop.wrong_rows() == {"places": (0, 0, 1)}
@@ -314,7 +310,6 @@ def test_a_new_snapshot_keeps_floats_only_with_the_longer_request(shop):
     shop.compare(code=0)
 
 
-@in_full_size
 def test_the_copy_is_equal_again_after_a_lost_binary_log(name, mysql, postgres, connect, tmp_path):
     with type(mysql)() as server, contextlib.closing(Shop(name, server, postgres, connect, tmp_path)) as shop:
         commands = shop.blocks("After a lost binary log")[0].replace(

@@ -8,6 +8,7 @@ import urllib.request
 
 import pytest
 
+from full import FULL, in_full_size
 from kafka import free_ports
 from manual import blocks
 from recover import recover
@@ -126,7 +127,7 @@ def test_a_batch_that_meets_another_owner_is_given_up(new_job, database):
     assert ids(database) == [1, 2] and letters(job) == ["100"]
 
 
-@pytest.mark.parametrize("way", WAYS)
+@pytest.mark.parametrize("way", WAYS if FULL else ["table"])
 def test_a_retry_is_done_while_the_job_runs(new_job, database, way):
     port, = free_ports(1)
     job = new_job(way, **{"http.listen": f"127.0.0.1:{port}"})
@@ -373,6 +374,7 @@ def test_the_manuals_tables_and_grants_are_enough(new_job, database, name):
     assert ids(database) == [1] and database.rows(ENTRIES) == [(0, 1, "kept")] and letters(job) == ["100"]
 
 
+@in_full_size
 @pytest.mark.parametrize("each, pause_s, records", [("ROW", 0.1, 64), ("STATEMENT", 7, 1)])
 def test_a_table_that_is_slower_than_the_groups_patience_is_filled(new_job, database, each, pause_s, records):
     """The trigger's notices wake the job up, and each used to make it warn."""
@@ -390,6 +392,7 @@ def test_a_table_that_is_slower_than_the_groups_patience_is_filled(new_job, data
     assert "takes too long" in log and log.count("PostgreSQL doesn't answer") == 1, log
 
 
+@in_full_size
 def test_a_locked_table_holds_the_job_up_and_no_longer(new_job, database):
     job = new_job()
     feed(job, 1)

@@ -5,6 +5,7 @@ import time
 
 import pytest
 
+from full import in_full_size
 from job import MODES, noise
 from recover import recover
 from service import PATCHED
@@ -107,6 +108,7 @@ def test_a_batch_of_which_nothing_is_left_was_never_planned(two_topics, topics, 
     mend_and_finish(job, topics, 2 * COUNT + 1)
 
 
+@in_full_size
 def test_when_no_topic_can_go_on_the_job_ends(two_topics, topics):
     job = two_topics()
     topics("produce", records=[{"topic": f"{job.name}-a", "partition": 0, "value": LARGE}])
