@@ -1,6 +1,6 @@
 """The job that the guide begins with copies a database with foreign keys, behind a real Debezium, while pgbench changes
 the database and the job is killed. In the end the copy equals its source. The same with three processes that share the job,
-while the database gains tables.
+while the database gains tables; CI leaves that out.
 
 CI: 4 kills and 5,000 accounts. ONCESINK_FULL=1: 20 kills and pgbench's 100,000 accounts. ONCESINK_SEED=N draws the
 same moments and changes again.
@@ -76,10 +76,10 @@ def add_table(source, number):
 
 @in_full_size
 def test_three_members_with_a_pattern_copy_a_database_that_gains_tables(source, new_capture, database, whole_database_job,
-                                                                        topics, tmp_path, full):
+                                                                        topics, tmp_path):
     """The guide's job, with two more settings. Each kill deletes a ledger. A member looks for topics at its start, and
     then every 30 s: so the one that was killed knows more topics than the others."""
-    kills, accounts = (20, 100_000) if full else (3, 5000)
+    kills, accounts = 20, 100_000
     seed = new_seed()
     print(f"\nONCESINK_SEED={seed}")
     draw, service = random.Random(seed), whole_database_job
@@ -103,8 +103,7 @@ def test_three_members_with_a_pattern_copy_a_database_that_gains_tables(source, 
                 if number == kills // 2:
                     source.run("ALTER TABLE notes ADD COLUMN title text; UPDATE notes SET title = id")
             crew.await_true("three have partitions", lambda: len(holders(topics, service)) == 3)
-        if full:
-            add_table(source, kills)    # no start finds this one
+        add_table(source, kills)    # no start finds this one
         capture.catch_up()
         await_equal(service, source, database)
         assert all(member.running() for member in crew.services), crew.stories()

@@ -1,4 +1,4 @@
-"""The queries of tools/grafana/oncesink.json, held against the metrics of real jobs; with --full a Prometheus
+"""The queries of tools/grafana/oncesink.json, held against the metrics of real jobs. A Prometheus
 scrapes these jobs and evaluates each query."""
 
 import functools

@@ -1,7 +1,7 @@
 """oncesink-mysql(7) works as it stands, behind a real Debezium, and `compare` answers each wrong use truly.
 
 Settings, SQL and commands come from the guide's text, and the users have only its grants.
-Each test runs with MariaDB and with MySQL 8.
+The tests run with MariaDB. ONCESINK_FULL=1 adds MySQL 8.
 """
 
 import concurrent.futures
