@@ -154,6 +154,9 @@ bool run_forget(struct survey *survey, struct err *err)
     if (is_shared_sql && in_ledger && !group_has_begun(survey, &has_begun, err)) {
         return false;
     }
+    if (in_ledger && !survey->config->group_share) {
+        moved_inputs_warn_of_marks(survey);
+    }
     same = !in_database && !in_ledger && !in_outputs;
     answer_add(&survey->answer,
                same ? "%s is still the topic that the job has read."

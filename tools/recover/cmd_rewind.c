@@ -118,6 +118,18 @@ static bool goes_back(const void *arg, const struct survey_partition *partition)
     return partition->to < partition->input->next_offset;
 }
 
+static bool any_goes_back(const struct survey *survey)
+{
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+
+    for (size_t i = 0; i < inputs->count; i++) {
+        if (goes_back(NULL, &inputs->items[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Keeps the inputs that go back, and says how far. Records that are gone can't be sent again. */
 static bool limit_targets(struct survey *survey, int64_t *offsets_out, struct err *err)
 {
@@ -207,13 +219,10 @@ static bool may_point_forwards(const struct command_line *line)
  * is ahead. */
 static char *find_jump(const struct survey *survey)
 {
-    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     char *command;
 
-    for (size_t i = 0; i < inputs->count; i++) {
-        if (goes_back(NULL, &inputs->items[i])) {
-            return NULL;
-        }
+    if (any_goes_back(survey)) {
+        return NULL;
     }
     command = may_point_forwards(&survey->line) ? jump_command(survey, JUMP_REASON) : NULL;
     if (command == NULL || survey->line.to_time == NULL) {
@@ -295,6 +304,9 @@ bool run_rewind(struct survey *survey, struct err *err)
     if (!survey_ask_topics(survey, err) || !moved_inputs_keep_read(survey, err) ||
         !choose_targets(survey, err)) {
         return false;
+    }
+    if (any_goes_back(survey)) {
+        moved_inputs_warn_of_marks(survey);
     }
     jump = find_jump(survey);
     if (jump != NULL) {

@@ -10,7 +10,6 @@
 #include "base/failpoint.h"
 #include "base/mem.h"
 #include "base/strbuf.h"
-#include "protocol/takeover.h"
 #include "recover/moved_inputs.h"
 
 #include <inttypes.h>
@@ -68,43 +67,6 @@ static bool jump_find_inputs(struct survey *survey, struct err *err)
         }
     }
     return moved_inputs_keep_read(survey, err);
-}
-
-/* Our marks would hide from the next start that another process has gone on. */
-static bool jump_check_marks(struct survey *survey, struct err *err)
-{
-    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-    const struct ledger_identity *identity = ledger_identity(survey->ledger);
-    const struct verdict_self self = {.uuid = identity->uuid, .settled = identity->settled};
-
-    if (!survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err)) {
-        return false;
-    }
-    for (size_t i = 0; i < inputs->count; i++) {
-        const struct group_offset *mark = &inputs->items[i].mark;
-        struct takeover_offset found = {.offset = mark->offset, .ours = true, .text = mark->text};
-
-        if (!mark->ours) {
-            continue;
-        }
-        if (mark->text.hold != MARK_ALONE) {
-            return err_set(err, ERR_DECISION, 0,
-                           "several processes have shared this job: set group.share = true here, "
-                           "too. How one goes on alone: oncesink-sharing(7)");
-        }
-        if (!ledger_knows_incarnation(survey->ledger, mark->text.incarnation,
-                                      &found.incarnation_known, err)) {
-            return false;
-        }
-        if (takeover_judge(&self, false, &found) > TAKEOVER_MOVED) {
-            return err_set(err, ERR_DECISION, 0,
-                           "the ledger is stale, or isn't the job's: group '%s' has a mark at "
-                           "%s[%d] that this ledger hasn't written. Fix that first: %s",
-                           survey->config->group_id, mark->topic, (int)mark->partition,
-                           advice_command("reconcile").text);
-        }
-    }
-    return true;
 }
 
 /* ---- where to ---- */
@@ -323,7 +285,7 @@ bool jump_run(struct survey *survey, struct err *err)
     if (!survey_refuse_shared(survey, err) || !survey_open_ledger(survey, err) ||
         !moved_inputs_check_settled(survey, err) || !survey_ask_database(survey, false, err) ||
         !survey_ask_sql(survey, err) || !survey_check_database(survey, err) ||
-        !jump_find_inputs(survey, err) || !jump_check_marks(survey, err) ||
+        !jump_find_inputs(survey, err) || !moved_inputs_check_marks(survey, err) ||
         !jump_choose_targets(survey, err)) {
         return false;
     }

@@ -12,6 +12,13 @@ MUST_CHECK bool moved_inputs_check_settled(const struct survey *survey, struct e
  * topic now. */
 MUST_CHECK bool moved_inputs_keep_read(struct survey *survey, struct err *err);
 
+/* ERR_DECISION: the group's marks show that another process has gone on, or that the job is shared.
+ * Our marks would hide that from the next start. */
+MUST_CHECK bool moved_inputs_check_marks(struct survey *survey, struct err *err);
+
+/* The same as a warning on standard error. */
+void moved_inputs_warn_of_marks(struct survey *survey);
+
 /* Sets each `to` as --to or --to-time says, else to the job's next offset. ERR_USAGE: --to names
  * another partition. */
 MUST_CHECK bool moved_inputs_choose(struct survey *survey, struct err *err);

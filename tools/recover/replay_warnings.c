@@ -36,8 +36,8 @@ static void warn_of_offsets(const struct replay *replay, size_t index)
     } else if (has_none_left && began->offset > input->log[OFFSET_LOG_START]) {
         answer_add(&survey->answer,
                    "%s[%d] begins at offset %s in this ledger. If the job has copied earlier "
-                   "records, with another ledger or before this one was restored, this call "
-                   "doesn't send them.",
+                   "records, with another ledger, before this one was restored or after a rewind, "
+                   "this call doesn't send them.",
                    input->topic, (int)input->partition, text_number(began->offset, from));
     }
     if (survey->config->group_share && input->mark.offset > until) {

@@ -7,7 +7,7 @@ import sqlite3
 
 import pytest
 
-from recover import follow, kill_in_mid_batch, recover, refuse_to_run, run_to_end
+from recover import copy_of, do, follow, kill_in_mid_batch, put_back, recover, refuse_to_run, run_to_end
 
 
 @pytest.fixture(params=["idempotent", "transactional"])
@@ -95,3 +95,19 @@ def test_a_batch_in_doubt_of_that_topic_alone_is_settled(job, topics):
     run_to_end(job)
     assert copies_of_b(job, topics) == before + 70
     assert_a_is_whole(job, topics)
+
+
+@pytest.mark.parametrize("yes", [[], ["--yes"]], ids=["shown", "done"])
+def test_a_stale_ledger_is_warned_of_and_the_advice_works(job, topics, yes):
+    backup = copy_of(job.service)
+    create_again(job, topics, 70)
+    topic = ["--input", f"{job.name}-b"]
+    do("forget", job.service.ledger, job.service.file, *topic)
+    run_to_end(job)
+    copies = copies_of_b(job, topics)
+    put_back(job.service, backup)
+    warned = recover("forget", job.service.file, *topic, *yes)
+    assert warned.code == 0 and "the ledger is stale" in warned.complaint, warned
+    do("reconcile", job.service.ledger, job.service.file)
+    run_to_end(job)
+    assert copies_of_b(job, topics) == copies

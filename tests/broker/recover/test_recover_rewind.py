@@ -11,7 +11,7 @@ from cluster import Cluster
 from full import in_full_size
 from job import MODES, Job
 from kafka import java
-from recover import do, follow, kill_in_mid_batch, recover, refuse_to_run, refused, run_to_end
+from recover import copy_of, do, follow, kill_in_mid_batch, put_back, recover, refuse_to_run, refused, run_to_end
 from service import wait_until
 
 ALL_MODES = pytest.mark.parametrize("mode", list(MODES))
@@ -68,6 +68,27 @@ def test_one_partition_goes_back_to_an_offset(new_job, topics, mode):
     job.feed(300, first=9000)
     run_to_end(job)
     assert_sent_again(job, topics, 9300, 500)
+
+
+@ALL_MODES
+@pytest.mark.parametrize("yes", [[], ["--yes"]], ids=["shown", "done"])
+def test_a_stale_ledger_is_warned_of_and_the_advice_works(new_job, topics, mode, yes):
+    job = new_job(inputs={"in": 1}, outputs={"out": 1}, settings=MODES[mode])
+    job.feed(10)
+    run_to_end(job)
+    backup = copy_of(job.service)
+    job.feed(20, first=10)
+    run_to_end(job)
+    put_back(job.service, backup)
+    to = ["--to", f"{job.name}-in[0]=5"]
+    warned = recover("rewind", job.service.file, *to, *yes)
+    assert warned.code == 0 and "the ledger is stale" in warned.complaint, warned
+    assert "warning" not in recover("mend", job.service.file).complaint
+    do("reconcile", job.service.ledger, job.service.file)
+    run_to_end(job)
+    assert "Up to 25 records" in do("rewind", job.service.ledger, job.service.file, *to).text
+    run_to_end(job)
+    assert_sent_again(job, topics, 30, 25)
 
 
 def test_what_the_input_has_deleted_is_not_announced(new_job, topics):
