@@ -33,10 +33,13 @@ jvm_options.append(SHORT_LIVED)
 
 _numbers = itertools.count(1)
 
-# CI leaves these out, to stay within an hour. Most are about costs, deployments, or servers that are slow or move.
-# Clusters whose leaders move are also in crash/test_cluster.py, kills at any moment in crash/test_kills.py and
-# crash/test_sharing.py, kills between two clusters in broker/topics/test_two_clusters.py, a real Debezium in
-# broker/tables/test_debezium.py, and the rate limits' rules in unit/test_plan_limits.c.
+# CI leaves these out, to save time. Most are about costs, deployments, or servers that are slow or move.
+# It has other tests for some of their subjects:
+#   leaders that move            crash/test_cluster.py
+#   kills at any moment          crash/test_kills.py, crash/test_sharing.py
+#   kills between two clusters   broker/topics/test_two_clusters.py
+#   a real Debezium              broker/tables/test_debezium.py
+#   the rate limits' rules       unit/test_plan_limits.c
 collect_ignore = [] if FULL else [f"{name}.py" for name in (
     "broker/faults/test_attack_broker", "broker/faults/test_attack_chaos", "broker/faults/test_brokers_change",
     "broker/faults/test_coordinator_moves", "broker/faults/test_leader_moves", "broker/faults/test_log_ends",
