@@ -57,6 +57,11 @@ collect_ignore = [] if FULL else [f"{name}.py" for name in (
     "crash/test_far_cluster", "crash/test_sharing_storm")]
 
 
+def delete_all_topics(at):
+    """A broker updates the meters of each topic that was ever used, which would slow the later tests."""
+    at("delete_topics", topics=at("list_topics")["topics"])
+
+
 @pytest.fixture(scope="session")
 def kafka():
     with Kafka() as running:
@@ -64,9 +69,15 @@ def kafka():
 
 
 @pytest.fixture(scope="session")
-def proxied_kafka():
+def second_kafka():
     with Kafka(proxied=True) as kafka, Proxy([kafka]) as proxy:
         yield kafka, proxy
+
+
+@pytest.fixture(scope="module")
+def proxied_kafka(second_kafka, peer):
+    yield second_kafka
+    delete_all_topics(peer.at(second_kafka[0].bootstrap))
 
 
 @pytest.fixture
@@ -84,10 +95,12 @@ def peer():
     running.close()
 
 
-@pytest.fixture(scope="session")
+@pytest.fixture(scope="module")
 def topics(kafka, peer):
-    """The peer's commands at the run's broker."""
-    return peer.at(kafka.bootstrap)
+    """The peer's commands at the run's broker. Its topics end with the tests of one file."""
+    at = peer.at(kafka.bootstrap)
+    yield at
+    delete_all_topics(at)
 
 
 @pytest.fixture
@@ -150,7 +163,8 @@ def new_case(topics, tmp_path, name):
 
 @pytest.fixture(scope="session")
 def postgres():
-    with Postgres() as running:
+    # Each minute, autovacuum visits the databases of all tests that have ended.
+    with Postgres(autovacuum="on" if FULL else "off") as running:
         yield running
 
 

@@ -139,14 +139,20 @@ class Left:
     def __init__(self, release, folder, peer, name="left"):
         self.release, self.name, self.folder = release, name, pathlib.Path(folder)
         subprocess.run(["tar", "-C", folder, "-xJf", ARCHIVES / release / f"{name}.tar.xz"], check=True)
-        self.kafkas = {cluster: new_kafka(cluster) for cluster in CLUSTERS if (self.folder / cluster).exists()}
-        for cluster, kafka in self.kafkas.items():
+        self.peer, self.kafkas, self.at = peer, {}, {}
+        self._start("here")
+
+    def _start(self, cluster):
+        if cluster not in self.kafkas:
+            kafka = self.kafkas[cluster] = new_kafka(cluster)
             shutil.move(self.folder / cluster, kafka.data)
             kafka.log_path.touch()
             kafka.start()
-        self.at = {cluster: peer.at(kafka.bootstrap) for cluster, kafka in self.kafkas.items()}
+            self.at[cluster] = self.peer.at(kafka.bootstrap)
 
     def job(self, name):
+        if name == "mirror":
+            self._start("there")
         return CASES[self.release][name].job(name, self.folder / "jobs", self.at, make=False)
 
     def close(self):
