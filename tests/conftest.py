@@ -38,7 +38,8 @@ _numbers = itertools.count(1)
 #   leaders that move            crash/test_cluster.py
 #   kills at any moment          crash/test_kills.py, crash/test_sharing.py
 #   kills between two clusters   broker/topics/test_two_clusters.py
-#   a real Debezium              broker/tables/test_debezium.py
+#   a real Debezium              broker/tables/test_debezium.py, crash/test_debezium_kills.py
+#   compare and repair           broker/recover/test_recover_compare.py, broker/recover/test_recover_repair.py
 #   the rate limits' rules       unit/test_plan_limits.c
 collect_ignore = [] if FULL else [f"{name}.py" for name in (
     "broker/faults/test_attack_broker", "broker/faults/test_attack_chaos", "broker/faults/test_brokers_change",
@@ -54,7 +55,7 @@ collect_ignore = [] if FULL else [f"{name}.py" for name in (
     "broker/tables/test_extensions", "broker/tables/test_large_batches", "broker/tables/test_mysql_guide",
     "broker/tables/test_random_keys", "broker/tables/test_shared_backlog", "broker/tables/test_without_sql",
     "broker/topics/test_many_topics", "broker/topics/test_plain_copy", "crash/test_between_clusters",
-    "crash/test_far_cluster", "crash/test_sharing_storm")]
+    "crash/test_compare_load", "crash/test_far_cluster", "crash/test_random_debezium", "crash/test_sharing_storm")]
 
 
 def delete_all_topics(at):

@@ -1,10 +1,9 @@
 """oncesink-recover compare and repair --watch, while pgbench changes a source behind a real Debezium.
 
-CI: 5,000 accounts, 2 runs of compare, and 2 kills each of the job and of repair. ONCESINK_FULL=1: 100,000 accounts, 20
-runs, 20 kills each, and the kills with three members, too. ONCESINK_SEED=N draws the same changes and moments again.
+ONCESINK_SEED=N draws the same changes and moments again.
 
-The last test pauses the connector, and has partitions and tables without a key. It needs ONCESINK_FULL=1. After
-FIRST_ROUNDS random rounds follow, and new sources with the next seeds, for 30 minutes or for ONCESINK_MINUTES=N.
+The last test pauses the connector, and has partitions and tables without a key. After FIRST_ROUNDS random rounds
+follow, and new sources with the next seeds, for 30 minutes or for ONCESINK_MINUTES=N.
 """
 
 import collections
@@ -23,7 +22,6 @@ from campaign import MINUTES
 from copies import EQUAL_S_MAX, await_equal, guide_connector, guide_reader, whole_database
 from debezium import Capture, Connect
 from drifting import CHANGES, DELETES, KEYS, ROOTS, Tables
-from full import FULL, in_full_size
 from kafka import die_with_parent
 from manual import blocks
 from pgbench import initialize, load
@@ -35,7 +33,7 @@ from shared_sql import Crew, holders
 from sql_case import decoded
 from verdicts import RUN_S_MAX, Rows, compare
 
-ACCOUNTS, RUNS, KILLS = (100_000, 20, 20) if FULL else (5000, 2, 2)
+ACCOUNTS, RUNS, KILLS = 100_000, 20, 20
 BUSY = ACCOUNTS - 1000      # the load leaves the accounts above this one alone
 PARTITIONS = 3
 COMPARE_WAIT_S = 2
@@ -198,7 +196,7 @@ def compare_until_right(scene, wanted):
         wait_s *= 2
 
 
-@pytest.mark.parametrize("members", [1, 3] if FULL else [3])
+@pytest.mark.parametrize("members", [1, 3])
 def test_compare_raises_no_false_alarm_and_finds_three_planted_rows(scene):
     changing = 0
     for _ in range(RUNS):
@@ -265,7 +263,7 @@ def kill_both(scene, watch, migrations, aimed):
     return watch.kill(scene.copy, AIM_TRIES if aimed else 1)
 
 
-@pytest.mark.parametrize("members", [1, 3] if FULL else [1])
+@pytest.mark.parametrize("members", [1, 3])
 def test_migrations_and_kills_leave_a_copy_that_equals_its_source(scene):
     migrations = scene.draw.sample(MIGRATIONS, len(MIGRATIONS))
     with contextlib.closing(Watch(scene.service)) as watch:
@@ -281,9 +279,9 @@ def test_migrations_and_kills_leave_a_copy_that_equals_its_source(scene):
             scene.await_true("the resting accounts are repaired", lambda: scene.copy.rows(RESTING) == rows,
                              lambda: watch.log()[-4000:])
         await_healed()
-        if FULL:    # repair goes through all tables at its start. This migration it has to notice.
-            scene.source.run(REWRITE)
-            await_healed()
+        # repair goes through all tables at its start. This migration it has to notice.
+        scene.source.run(REWRITE)
+        await_healed()
         scene.finish()
         watch.process.terminate()
         assert watch.process.wait(EQUAL_S_MAX) == 0 and not REPORTS.search(watch.log()), watch.log()[-4000:]
@@ -430,7 +428,6 @@ class PausingScene(Scene):
         self.service.stop()
 
 
-@in_full_size
 def test_equal_is_true_and_repair_does_no_harm_though_the_connector_pauses(connect, logical_postgres, postgres, tmp_path):
     seed, counts = new_seed(), collections.Counter()
     until = time.monotonic() + 60 * MINUTES

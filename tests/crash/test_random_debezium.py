@@ -4,8 +4,8 @@ copy equals its source, or the job has said why not: in a warning or a dead lett
 A round has a source and a connector of its own, and two jobs. One creates its tables; the other fills the source's own
 DDL. Several times the source changes, the jobs catch up in batches of a random size, and each table is judged.
 
-CI: one round. ONCESINK_FULL=1: rounds for 30 minutes, or for ONCESINK_MINUTES=N. ONCESINK_SEED=N draws the same tables
-and transactions again. A round that fails leaves its folder, with its story, its SQL, the events, logs and ledgers.
+Rounds go on for 30 minutes, or for ONCESINK_MINUTES=N. ONCESINK_SEED=N draws the same tables and transactions again.
+A round that fails leaves its folder, with its story, its SQL, the events, logs and ledgers.
 """
 
 import collections
@@ -232,7 +232,7 @@ def short(row):
                     if len(text := str(value)) > 40 else value for column, value in row.items()}
 
 
-def test_each_copy_equals_its_source_or_the_job_has_said_why_not(topics, full):
+def test_each_copy_equals_its_source_or_the_job_has_said_why_not(topics):
     seed, counts = new_seed(), collections.Counter()
     until, next_crash = time.monotonic() + 60 * MINUTES, 0
     with Postgres(**LOGICAL, fsync="off") as server, Connect(topics, ["postgres"], settings=NEVER) as connect:
@@ -250,7 +250,7 @@ def test_each_copy_equals_its_source_or_the_job_has_said_why_not(topics, full):
                       f"{dict(+round_.counts)}", flush=True)
                 round_.close(keep=failed)
             counts.update(round_.counts, rounds=1, tables=2 * TABLES)
-            if not full or time.monotonic() > until:
+            if time.monotonic() > until:
                 break
             if round_.counts["crashes"]:
                 next_crash = time.monotonic() + CRASH_S_MIN
