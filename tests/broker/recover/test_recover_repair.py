@@ -4,7 +4,6 @@ import subprocess
 
 import pytest
 from comparing import await_true, counts, quoted
-from full import in_full_size
 
 PLAIN = "id int PRIMARY KEY, v text"
 THREE = "(1, 'a'), (2, 'b'), (3, 'c')"
@@ -193,7 +192,6 @@ def test_it_refuses_another_database_and_the_copy_as_the_source(drift, logical_p
     assert len(rows(drift.copy)) == 3
 
 
-@in_full_size
 def test_watch_repairs_at_its_start_and_after_a_migration_and_outlasts_a_new_password(drift, tmp_path):
     drift.create("t", PLAIN, THREE)
     drift.create("keyless", "id int, v text", THREE, key=())
