@@ -1,7 +1,7 @@
 """A leader that takes requests and answers nothing: fetch.timeout.ms and task.max.failures, on three
 brokers behind a proxy that holds back what one of them is asked.
 
-CI: time-outs of two seconds. ONCESINK_FULL=1: those of the defaults, and a leader away for 30 s.
+By default: time-outs of two seconds. ONCESINK_FULL=1: those of the defaults, and a leader away for 30 s.
 """
 
 import contextlib

@@ -2,7 +2,7 @@
 a group without members after offsets.retention.minutes (7 days). On brokers of their own, and with all
 modes at the same time. The commits are read from __consumer_offsets.
 
-CI: marks come in a quarter of the time that a broker says, and through 8 days on a job clock that runs
+By default: marks come in a quarter of the time that a broker says, and through 8 days on a job clock that runs
 fast (ONCESINK_CLOCK_SPEED, debug builds). ONCESINK_FULL=1: 6 minutes after which a group that nobody
 refreshes is forgotten.
 """
