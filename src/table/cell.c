@@ -233,6 +233,37 @@ static void warn_of_encoding(const struct table_def *def, struct column *column,
     }
 }
 
+static bool cell_sorts_as_text(const struct cell *cell, const struct table_def *def,
+                               const struct column *column)
+{
+    double real;
+
+    if (column->kind == COLUMN_TEXT) {
+        return true;
+    }
+    if (cell->kind != CELL_TEXT) {
+        return false;
+    }
+    if (!def->dialect->is_ledger) {
+        return column->kind == COLUMN_JSON && !read_real(cell->text, &real);
+    }
+    /* SQLite has no type for times. Only a numeric affinity makes a number of a text. */
+    return column->kind == COLUMN_BYTES ||
+           (column->kind == COLUMN_ANY && !column_makes_numbers(column)) ||
+           !read_real(cell->text, &real);
+}
+
+void cell_note_version(const struct cell *cell, const struct table_def *def, struct column *column)
+{
+    if (cell_sorts_as_text(cell, def, column) && warn_once(&column->warned, WARN_OF_VERSION)) {
+        log_warning("%s: the versions in the column %s are compared as text, so \"9\" is newer "
+                    "than \"10\". Unless all have one length and one time zone, older rows may "
+                    "stay: for output.table.version, take a column of %s",
+                    def->name, column->name,
+                    def->dialect->is_ledger ? "numbers" : "numbers, or a timestamptz");
+    }
+}
+
 void cell_note_field_name(const struct table_def *def, struct column *column, struct bytes name)
 {
     enum { CHARACTER_BYTES_MAX = 4 };

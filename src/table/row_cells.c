@@ -336,6 +336,9 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
         return row_builder_refuse(builder, column->name, fault);
     }
     if (cell_has_value(cell)) {
+        if (is_version) {
+            cell_note_version(cell, builder->def, column);
+        }
         return true;
     }
     if (cell->kind == CELL_UNAVAILABLE && row_builder_lacks_old_row(builder)) {

@@ -222,6 +222,7 @@ enum warning {
     WARN_OF_JDBC,        /* a JDBC sink would have written another row */
     WARN_OF_NUL,         /* U+0000 is replaced */
     WARN_OF_SPELLING,    /* one time may be two texts */
+    WARN_OF_VERSION,     /* versions are compared as texts */
     WARNING_KINDS,
 };
 _Static_assert(WARNING_KINDS <= 64, "each warning is a bit of `warned`");

@@ -186,6 +186,26 @@ static void a_version_is_compared_as_its_column_has_it(void **state)
          .records = {"1 {'v':'10','a':1}", "1 {'v':'9'}"}, .rows = "1|10|1");
 }
 
+#define AS_TEXT .warnings = {"the versions in the column v are compared as text"}
+
+static void versions_that_sort_as_text_are_warned_of(void **state)
+{
+    (void)state;
+    PLAY("(id INT PRIMARY KEY, v TEXT)", VERSION, .records = {"1 {'v':9}", "1 {'v':10}"},
+         .rows = "1|'9'", AS_TEXT);
+    PLAY("(id INT PRIMARY KEY, v)", VERSION, .records = {"1 {'v':'9'}", "1 {'v':'10'}"},
+         .rows = "1|'9'", AS_TEXT);
+    PLAY("(id INT PRIMARY KEY, v ANY) STRICT", VERSION, .records = {"1 {'v':'2'}", "1 {'v':3}"},
+         .rows = "1|'2'", AS_TEXT);
+    PLAY("(id INT PRIMARY KEY, v DATETIME)", VERSION,
+         .records = {"1 {'v':'2026-01-01T10:00:00Z'}", "1 {'v':'2026-01-01T10:00:00.5Z'}"},
+         .rows = "1|'2026-01-01T10:00:00Z'", AS_TEXT);
+    PLAY("(id INT PRIMARY KEY, v)", VERSION, .records = {"1 {'v':9}", "1 {'v':10}"},
+         .rows = "1|10");
+    PLAY("(id INT PRIMARY KEY, v NUMERIC)", VERSION, .records = {"1 {'v':'9.5'}", "1 {'v':'10'}"},
+         .rows = "1|10");
+}
+
 #define RETRIED                                                                                    \
     .is_retry = true, .records = {"1 {'a':'retried'}", "2 {'a':'retried'}", "3 -", "4 -"}
 #define LEFT .query = "SELECT id, a FROM t", .rows = "1|'new'; 2|'retried'; 3|'new'"
@@ -371,6 +391,7 @@ int main(void)
         cmocka_unit_test(a_soft_delete_keeps_the_row_and_a_later_record_revives_it),
         cmocka_unit_test(a_version_decides_but_a_delete_always_counts),
         cmocka_unit_test(a_version_is_compared_as_its_column_has_it),
+        cmocka_unit_test(versions_that_sort_as_text_are_warned_of),
         cmocka_unit_test(a_retried_record_leaves_a_newer_row_alone),
         cmocka_unit_test(a_null_becomes_the_default_with_one_warning_for_each_column),
         cmocka_unit_test(a_row_that_loses_a_value_is_warned_of_once),

@@ -320,6 +320,11 @@ def test_the_values_key_with_a_version(play):
                           [(1, 10, 1), (2, 5, 2), (3, 5, 1), (4, 1, 2)],
                           later=[row(2, 5, 2), row(3, 4, 2), (None, event(None, "d", {"id": 4})), row(4, 1, 2), row(5, None, 1)],
                           refused=("it is output.table.version",)),
+        **{f"as_{kind}": Scene(f"id int PRIMARY KEY, v {kind}, a int", [row(1, "9", 1), row(1, "10", 2)], [(1, "9", 1)],
+                               warnings=("compared as text",)) for kind in ("text", "jsonb")},
+        "as_time": Scene("id int PRIMARY KEY, v timestamptz, a int",
+                         [row(1, "2026-10-25T02:50:00+02:00", 1), row(1, "2026-10-25T02:10:00+01:00", 2)],
+                         [(1, "2026-10-25T01:10:00+00:00", 2)]),
         "by_index": Scene("id int UNIQUE, v int", [(None, {"id": 1, "v": 1}), ("1", None)], [(1, 2)],
                           later=[(None, {"id": 1, "v": 2}), ("1", None)], warnings=("tombstones are skipped",)),
     }, **{"output.table.key": "value", "output.table.version": "v"})
