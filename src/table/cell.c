@@ -245,7 +245,7 @@ static bool cell_sorts_as_text(const struct cell *cell, const struct table_def *
         return false;
     }
     if (!def->dialect->is_ledger) {
-        return column->kind == COLUMN_JSON && !read_real(cell->text, &real);
+        return column->kind == COLUMN_JSON && cell->text.size > 0 && cell->text.at[0] == '"';
     }
     /* SQLite has no type for times. Only a numeric affinity makes a number of a text. */
     return column->kind == COLUMN_BYTES ||
@@ -258,9 +258,10 @@ void cell_note_version(const struct cell *cell, const struct table_def *def, str
     if (cell_sorts_as_text(cell, def, column) && warn_once(&column->warned, WARN_OF_VERSION)) {
         log_warning("%s: the versions in the column %s are compared as text, so \"9\" is newer "
                     "than \"10\". Unless all have one length and one time zone, older rows may "
-                    "stay: for output.table.version, take a column of %s",
+                    "stay: for output.table.version, take %s, and refill the table",
                     def->name, column->name,
-                    def->dialect->is_ledger ? "numbers" : "numbers, or a timestamptz");
+                    def->dialect->is_ledger ? "a field and a column of numbers"
+                                            : "a column of numbers or a timestamptz");
     }
 }
 

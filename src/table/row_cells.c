@@ -296,11 +296,17 @@ static enum cell_kind row_builder_missing(const struct row_builder *builder)
     return builder->source->settings->upsert == TABLE_UPSERT_IGNORE ? CELL_DEFAULT : CELL_MISSING;
 }
 
+static bool row_builder_is_version(const struct row_builder *builder, const struct column *column)
+{
+    const char *version = builder->source->settings->version;
+
+    return version != NULL && strcmp(version, column->name) == 0;
+}
+
 static bool row_builder_fill_field(struct row_builder *builder, struct cell *cell,
                                    struct column *column, struct field field)
 {
-    const char *version = builder->source->settings->version;
-    bool is_version = version != NULL && strcmp(version, column->name) == 0;
+    bool is_version = row_builder_is_version(builder, column);
     const char *fault = NULL;
 
     /* A column such as `op` or `source` gets that member of the envelope. In a copy only the
@@ -336,9 +342,6 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
         return row_builder_refuse(builder, column->name, fault);
     }
     if (cell_has_value(cell)) {
-        if (is_version) {
-            cell_note_version(cell, builder->def, column);
-        }
         return true;
     }
     if (cell->kind == CELL_UNAVAILABLE && row_builder_lacks_old_row(builder)) {
@@ -380,6 +383,9 @@ bool row_builder_fill_values(struct row_builder *builder)
             ok = row_builder_refuse_part(builder, value, "value");
         } else {
             ok = row_builder_fill_field(builder, &row->cells[i], column, row->fields[i]);
+        }
+        if (ok && row_builder_is_version(builder, column)) {
+            cell_note_version(&row->cells[i], builder->def, column);
         }
     }
     return ok;

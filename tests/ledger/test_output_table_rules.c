@@ -200,6 +200,10 @@ static void versions_that_sort_as_text_are_warned_of(void **state)
     PLAY("(id INT PRIMARY KEY, v DATETIME)", VERSION,
          .records = {"1 {'v':'2026-01-01T10:00:00Z'}", "1 {'v':'2026-01-01T10:00:00.5Z'}"},
          .rows = "1|'2026-01-01T10:00:00Z'", AS_TEXT);
+    PLAY("(id INT PRIMARY KEY, a, v TEXT AS (a))", VERSION, .records = {"1 {'a':9}", "1 {'a':10}"},
+         .rows = "1|9|'9'", AS_TEXT);
+    PLAY("(id INT PRIMARY KEY, a, kafka_offset TEXT)", .settings.version = (char *)"kafka_offset",
+         .records = {"1 {'a':1}"}, .rows = "1|1|'10'", .warnings = {"compared as text"});
     PLAY("(id INT PRIMARY KEY, v)", VERSION, .records = {"1 {'v':9}", "1 {'v':10}"},
          .rows = "1|10");
     PLAY("(id INT PRIMARY KEY, v NUMERIC)", VERSION, .records = {"1 {'v':'9.5'}", "1 {'v':'10'}"},
