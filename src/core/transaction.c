@@ -233,12 +233,12 @@ static bool send_offsets(struct transaction *transaction, const struct group_off
     bool ok = true;
     size_t from = 0;
 
-    do {
+    while (ok && from < count) {
         size_t part = group_offsets_part(count, from);
 
         ok = send_part(transaction, &items[from], part, mark, err);
         from += part;
-    } while (ok && from < count);
+    }
     return ok;
 }
 
