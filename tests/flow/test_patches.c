@@ -5,10 +5,12 @@
 #include <arpa/inet.h>
 #include <netdb.h>
 #include <openssl/ssl.h>
+#include <pthread.h>
 #include <signal.h>
+#include <string.h>
 #include <unistd.h>
 
-enum { WAIT_MS_MAX = 120000, REFUSALS = 100, DAY_S = 86400 };
+enum { WAIT_MS_MAX = 120000, REFUSALS = 100, REMOVALS = 100, DAY_S = 86400 };
 
 static void need_patches(void)
 {
@@ -73,6 +75,58 @@ static void a_topic_with_an_error_may_list_unknown_partitions(void **state)
     mock_feed(mock, "in", 1, 0, 1);
     rd_kafka_topic_destroy(topic);
     mock_free(mock);
+}
+
+/* Holds up the client's main thread whenever it removes a partition, so that other calls queue up
+ * before the reply to its FETCH_STOP. */
+static void delay_removals(const rd_kafka_t *client, int level, const char *facility,
+                           const char *text)
+{
+    (void)client;
+    (void)level;
+    (void)text;
+    if (strcmp(facility, "REMOVE") == 0) {
+        usleep(1000);
+    }
+}
+
+static void *assign_and_remove(void *consumer)
+{
+    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(1);
+
+    rd_kafka_topic_partition_list_add(list, "in", 0)->offset = 0;
+    for (int round = 0; round < REMOVALS; round++) {
+        rd_kafka_assign(consumer, list);
+        rd_kafka_assign(consumer, list);
+        rd_kafka_assign(consumer, NULL);
+    }
+    rd_kafka_topic_partition_list_destroy(list);
+    return NULL;
+}
+
+/* fetch-stopped-once.patch. Without it, an assertion of librdkafka ends the process. */
+static void a_partition_may_be_removed_again_before_its_fetcher_has_stopped(void **state)
+{
+    rd_kafka_topic_partition_list_t *left;
+    rd_kafka_conf_t *conf;
+    rd_kafka_t *consumer;
+    pthread_t other;
+
+    (void)state;
+    need_patches();
+    conf = rd_kafka_conf_new();
+    conf_set(conf, "group.id", "test");
+    conf_set(conf, "debug", "cgrp");
+    rd_kafka_conf_set_log_cb(conf, delay_removals);
+    consumer = rd_kafka_new(RD_KAFKA_CONSUMER, conf, NULL, 0);
+    assert_non_null(consumer);
+    assert_int_equal(pthread_create(&other, NULL, assign_and_remove, consumer), 0);
+    assign_and_remove(consumer);
+    assert_int_equal(pthread_join(other, NULL), 0);
+    assert_int_equal(rd_kafka_assignment(consumer, &left), 0);
+    assert_int_equal(left->cnt, 0);
+    rd_kafka_topic_partition_list_destroy(left);
+    rd_kafka_destroy(consumer); /* waits until each stop is answered */
 }
 
 /* Every host is 127.0.0.1, at the port in `port`. A call without a host frees the result. */
@@ -171,6 +225,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_refused_client_leaves_its_interceptors_to_the_configuration),
         cmocka_unit_test(a_topic_with_an_error_may_list_unknown_partitions),
+        cmocka_unit_test(a_partition_may_be_removed_again_before_its_fetcher_has_stopped),
         cmocka_unit_test(a_host_name_may_end_in_a_dot),
     };
 
