@@ -1,10 +1,12 @@
 """What broker and crash tests share: one real Kafka and one peer a run, topics with unique names.
 
-ONCESINK_PRESET chooses the build (default debug); ONCESINK_FULL=1 runs the sizes that take too long for CI.
+ONCESINK_PRESET chooses the build (default debug); support/full.py has the sizes.
 """
 
 import itertools
+import os
 import pathlib
+import signal
 import sys
 
 import pytest
@@ -13,10 +15,12 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent / "support"))
 # These have assertions without a message: pytest shall print their values.
 pytest.register_assert_rewrite("fidelity", "recover")
 
+import resume       # noqa: E402
+import sanitizers   # noqa: E402
 from comparing import Drift     # noqa: E402
 from copies import Copy, whole_database     # noqa: E402
 from debezium import LOGICAL, Capture, Connect  # noqa: E402
-from full import FULL       # noqa: E402
+from full import FULL, SOAK     # noqa: E402
 from job import Job         # noqa: E402
 from kafka import SHORT_LIVED, Kafka, jvm_options      # noqa: E402
 from members import Members  # noqa: E402
@@ -37,16 +41,14 @@ _numbers = itertools.count(1)
 # It has other tests for some of their subjects:
 #   leaders that move            crash/test_cluster.py
 #   kills at any moment          crash/test_kills.py, crash/test_sharing.py
-#   kills between two clusters   broker/topics/test_two_clusters.py
 #   a real Debezium              broker/tables/test_debezium.py, crash/test_debezium_kills.py
 #   compare and repair           broker/recover/test_recover_compare.py, broker/recover/test_recover_repair.py
-#   the rate limits' rules       unit/test_plan_limits.c
 collect_ignore = [] if FULL else [f"{name}.py" for name in (
     "broker/faults/test_attack_broker", "broker/faults/test_attack_chaos", "broker/faults/test_brokers_change",
     "broker/faults/test_coordinator_moves", "broker/faults/test_leader_moves", "broker/faults/test_log_ends",
     "broker/faults/test_read_timeouts", "broker/faults/test_slow_line", "broker/faults/test_speculation",
     "broker/groups/test_idle_marks", "broker/limits/test_fetch_duration", "broker/limits/test_fetch_wait",
-    "broker/limits/test_footprint", "broker/limits/test_memory", "broker/limits/test_rate_rules",
+    "broker/limits/test_footprint", "broker/limits/test_memory",
     "broker/limits/test_requests", "broker/limits/test_round_trips", "broker/limits/test_slow_sink",
     "broker/limits/test_threads", "broker/operation/test_archive", "broker/operation/test_grafana",
     "broker/operation/test_kubernetes", "broker/operation/test_kubernetes_api", "broker/operation/test_lag_seconds",
@@ -54,8 +56,14 @@ collect_ignore = [] if FULL else [f"{name}.py" for name in (
     "broker/tables/test_debezium_partitions", "broker/tables/test_debezium_procedures",
     "broker/tables/test_extensions", "broker/tables/test_large_batches", "broker/tables/test_mysql_guide",
     "broker/tables/test_random_keys", "broker/tables/test_shared_backlog", "broker/tables/test_without_sql",
-    "broker/topics/test_many_topics", "broker/topics/test_plain_copy", "crash/test_between_clusters",
-    "crash/test_compare_load", "crash/test_far_cluster", "crash/test_random_debezium", "crash/test_sharing_storm")]
+    "broker/topics/test_many_topics", "crash/test_compare_load", "crash/test_far_cluster",
+    "crash/test_random_debezium", "crash/test_sharing_storm")]
+
+
+def pytest_configure(config):
+    config.pluginmanager.register(sanitizers)
+    if "ONCESINK_SNAPSHOT" in os.environ:
+        config.pluginmanager.register(resume)
 
 
 def delete_all_topics(at):
@@ -67,6 +75,15 @@ def delete_all_topics(at):
 def kafka():
     with Kafka() as running:
         yield running
+
+
+@pytest.fixture
+def broker(kafka):
+    """The run's broker, for a test that kills, stops or freezes it. It runs again after the test."""
+    yield kafka
+    kafka.process.send_signal(signal.SIGCONT)
+    if kafka.process.poll() is not None:
+        kafka.start()
 
 
 @pytest.fixture(scope="session")
@@ -165,7 +182,7 @@ def new_case(topics, tmp_path, name):
 @pytest.fixture(scope="session")
 def postgres():
     # Each minute, autovacuum visits the databases of all tests that have ended.
-    with Postgres(autovacuum="on" if FULL else "off") as running:
+    with Postgres(autovacuum="on" if SOAK else "off") as running:
         yield running
 
 
@@ -255,11 +272,6 @@ def drift(topics, own_topics, tmp_path, name, source, database):
     database.run("CREATE TABLE gate (id int PRIMARY KEY)")     # for Drift.start_held
     with Drift(topics, tmp_path, name, source, database) as running:
         yield running
-
-
-@pytest.fixture(scope="session")
-def full():
-    return FULL
 
 
 @pytest.fixture

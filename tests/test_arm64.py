@@ -13,6 +13,7 @@ TOOLS = "cmake gcc-aarch64-linux-gnu libc6-dev-arm64-cross ninja-build pkgconf-b
 FOR_ARM64 = """libcmocka-dev libcurl4-openssl-dev libjemalloc-dev liblz4-dev libmicrohttpd-dev libpq-dev
     librdkafka-dev libsasl2-dev libsqlite3-dev libssl-dev libyyjson-dev pkgconf zlib1g-dev""".split()
 STEP_S_MAX = 3000
+READS = "c"     # for resume.py
 
 
 def test_it_compiles_and_the_unit_tests_pass(tmp_path):

@@ -2,7 +2,7 @@
 back; and the line to both is cut, or slow in one direction. Nothing is lost, doubled or out of order.
 
 All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. The moments differ a little each time.
-3 kills of each class (nothing, a part or all of a batch was delivered); with ONCESINK_FULL=1, 30. CI leaves it out.
+3 kills of each class (nothing, a part or all of a batch was delivered); with ONCESINK_SOAK=1, 30.
 """
 
 import collections
@@ -13,6 +13,7 @@ import time
 
 import pytest
 
+from full import SOAK
 from job import Job
 from kafka import Kafka
 from kills import Campaign, assert_counts_agree
@@ -20,7 +21,7 @@ from proxy import Proxy
 from seed import new_seed
 from slow import slow_broker
 
-KILLS, TURNS_FULL = 3, 10       # of each class in a turn, which ends with a look at the outputs
+KILLS, TURNS_SOAK = 3, 10       # of each class in a turn, which ends with a look at the outputs
 RATE = 1000                     # records a second
 LINE_BYTES_PER_S = 400_000      # what the proxy's kernel has at a kill arrives within the settle wait
 ANSWER_S = 0.3                  # of a slow line, to a fetch
@@ -115,7 +116,7 @@ def judge(job):
     return count
 
 
-def test_kills_between_two_clusters(clusters, peer, tmp_path, full):
+def test_kills_between_two_clusters(clusters, peer, tmp_path):
     seed = new_seed()
     print(f"\nONCESINK_SEED={seed}", flush=True)
     paris, berlin, _ = clusters
@@ -128,7 +129,7 @@ def test_kills_between_two_clusters(clusters, peer, tmp_path, full):
     troubles = Troubles(clusters, job.name, seed)
     began = time.monotonic()
     try:
-        for turn in range(1, 1 + (TURNS_FULL if full else 1)):
+        for turn in range(1, 1 + (TURNS_SOAK if SOAK else 1)):
             job.service.settings["rate.max.per.partition"] = RATE
             feed = topics.begin("feed", topics=job.all_inputs(), count=10**9, rate=RATE, seed=seed + turn)
             kill_in_trouble(killer, troubles, turn * KILLS)

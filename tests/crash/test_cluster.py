@@ -6,7 +6,7 @@ exit 77 and the output's name; then a new job takes its place.
 
 All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. Of each delivery mode two jobs run, a
 firm one and a frail one, each with old or young records (cluster_job.py). CI: 8 kills in each mode.
-ONCESINK_FULL=1: 300.
+ONCESINK_SOAK=1: 300.
 """
 
 import collections
@@ -19,12 +19,12 @@ import pytest
 from ask import log_ends, partitions
 from cluster import Cluster
 from cluster_job import SETTLE_MS, Life
-from full import FULL, in_full_size
+from full import SOAK, in_full_size
 from job import MODES, Job
 from seed import new_seed
 from trouble import MOMENTS, Trouble, await_true, make_internal_topics
 
-KILLS, KILLS_FULL = 8, 300     # in each mode
+KILLS, KILLS_SOAK = 8, 300     # in each mode
 LIFE_ROUNDS_MAX = 20
 MORE_ROUNDS_MAX = 10            # when something hasn't happened yet that must
 AGAIN = 0.5                     # how often a job is killed again while it recovers
@@ -74,7 +74,7 @@ class Storm:
     def short(self):
         """What has happened too seldom: with less, the run proves too little."""
         least = {"in mid-batch": sum(self.kills.values()) / 2}
-        if FULL:
+        if SOAK:
             least |= {"in recovery": 1, "refused": 1, **{f"held back, {mode}": 1 for mode in MODES}}
         return [name for name, count in least.items() if self.classes[name] < count]
 
@@ -214,12 +214,12 @@ def topics(cluster, peer):
     return peer.at(cluster.bootstrap)
 
 
-def test_a_cluster_in_trouble_loses_and_doubles_nothing(cluster, topics, tmp_path, full):
+def test_a_cluster_in_trouble_loses_and_doubles_nothing(cluster, topics, tmp_path):
     seed = new_seed()
     print(f"\nONCESINK_SEED={seed}", flush=True)
     storm = Storm(cluster, topics, tmp_path, seed)
     try:
-        storm.run(KILLS_FULL if full else KILLS)
+        storm.run(KILLS_SOAK if SOAK else KILLS)
     finally:
         for life in storm.lives:
             life.close()

@@ -3,7 +3,7 @@
 ONCESINK_SEED=N draws the same changes and moments again.
 
 The last test pauses the connector, and has partitions and tables without a key. After FIRST_ROUNDS random rounds
-follow, and new sources with the next seeds, for 30 minutes or for ONCESINK_MINUTES=N.
+follow, and new sources with the next seeds, for two minutes, for 30 with ONCESINK_SOAK=1, or for ONCESINK_MINUTES=N.
 """
 
 import collections
@@ -18,10 +18,10 @@ import time
 
 import pytest
 
-from campaign import MINUTES
 from copies import EQUAL_S_MAX, await_equal, guide_connector, guide_reader, whole_database
 from debezium import Capture, Connect
 from drifting import CHANGES, DELETES, KEYS, ROOTS, Tables
+from full import campaign_s
 from kafka import die_with_parent
 from manual import blocks
 from pgbench import initialize, load
@@ -430,7 +430,7 @@ class PausingScene(Scene):
 
 def test_equal_is_true_and_repair_does_no_harm_though_the_connector_pauses(connect, logical_postgres, postgres, tmp_path):
     seed, counts = new_seed(), collections.Counter()
-    until = time.monotonic() + 60 * MINUTES
+    until = time.monotonic() + campaign_s()
     while not counts or time.monotonic() < until:
         print(f"\nONCESINK_SEED={seed}; its story is {tmp_path}/pauses{seed}.txt", flush=True)
         source, copy = (server.create(f"pauses{seed}") for server in (logical_postgres, postgres))

@@ -2,20 +2,20 @@
 executed them, or kept and let go later, into whatever goes on then. A read_committed reader has every record
 once; marks, ledger and topics agree.
 
-CI: 10 kills and 2 in recoveries, transactional mode. ONCESINK_FULL=1: 100 and 20, and the same in idempotent
+CI: 10 kills and 2 in recoveries, transactional mode. ONCESINK_SOAK=1: 100 and 20. Outside CI also in idempotent
 mode, where nothing comes late: that this is over when the settle wait ends is its assumption. What was spoiled is printed by kind; a kind
 that none befell fails the test.
 """
 
 import collections
 import itertools
-import os
 import random
 import threading
 import time
 
 import pytest
 
+from full import FULL, SOAK
 from job import Job
 from kills import Campaign, assert_counts_agree
 from proxy import Api, cut_after, cut_before, hold
@@ -31,10 +31,10 @@ CUTS = [cut_before, cut_after]
 WAYS = [*CUTS, hold]
 # A late InitProducerId fences the living producer; more than three of those in ten minutes stop the job.
 NEVER_LATE = Api.INIT_PRODUCER_ID
-MODES = ["transactional"] + (["idempotent"] if os.environ.get("ONCESINK_FULL") == "1" else [])
+MODES = ["transactional"] + (["idempotent"] if FULL else [])
 LATE_S_MAX = 1.5
 CI = {"count": 70_000, "kills": 10, "least": 1}
-FULL = {"count": 700_000, "kills": 100, "least": 10}
+LONG = {"count": 700_000, "kills": 100, "least": 10}
 
 
 class Network:
@@ -97,15 +97,15 @@ class Network:
 
 
 @pytest.mark.parametrize("mode", MODES)
-def test_kills_on_a_bad_network(proxied, peer, tmp_path, full, mode):
-    size = FULL if full else CI
+def test_kills_on_a_bad_network(proxied, peer, tmp_path, mode):
+    size = LONG if SOAK else CI
     kafka, proxy = proxied
     job = Job(peer.at(kafka.bootstrap), tmp_path, f"cuts-{mode}", settings={
         "delivery.mode": mode, "bootstrap.servers": kafka.proxied_bootstrap,
         "batch.interval.ms": 500, "rate.max.per.partition": 1500})
     network = None
     try:
-        job.feed(size["count"], style="plain" if full else "mixed")
+        job.feed(size["count"], style="plain" if SOAK else "mixed")
         network = Network(proxy, job.name, mode)
         killer = Campaign(job, delay_us=80, seed=mode)
         began = time.monotonic()

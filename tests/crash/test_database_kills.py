@@ -1,9 +1,9 @@
 """Orders go to a topic, an error topic, a table of the ledger and two tables of PostgreSQL, while the job and
 PostgreSQL are killed. All of them equal what an independent program computes.
 
-CI: 8 kills of the job, a restart and a kill of PostgreSQL, 60,000 orders. ONCESINK_FULL=1: 30, 5 and 5, 500,000.
+CI: 8 kills of the job, a restart and a kill of PostgreSQL, 60,000 orders. ONCESINK_SOAK=1: 30, 5 and 5, 500,000.
 
-The second test fails over to a synchronous standby. CI: 3 kills and one failover; ONCESINK_FULL=1: 24 and 4.
+The second test fails over to a synchronous standby. CI: 3 kills and one failover; ONCESINK_SOAK=1: 24 and 4.
 """
 
 import contextlib
@@ -12,6 +12,7 @@ import time
 
 import pytest
 
+from full import SOAK
 from job import MODES
 from orders import PARTITIONS, PIPELINE, SHOPS, cents, is_bad
 from postgres import OWNER, Database, Pooler, Postgres
@@ -74,10 +75,10 @@ def assert_database_complete(job, database, count):
 
 
 @pytest.mark.parametrize("mode", MODES)
-def test_kills_leave_topics_and_tables_as_one(new_orders, full, mode):
-    kills, outages, count = (30, 5, 500_000) if full else (8, 1, 60_000)
+def test_kills_leave_topics_and_tables_as_one(new_orders, mode):
+    kills, outages, count = (30, 5, 500_000) if SOAK else (8, 1, 60_000)
     draw = random.Random(11)
-    batch = 8000 if full else 1500
+    batch = 8000 if SOAK else 1500
     # The server's own setting would lose commits in a kill.
     with Postgres(synchronous_commit="off", wal_writer_delay="10s") as server:
         database = server.create("shop")
@@ -121,8 +122,8 @@ def fail_over(job, primary, standby, pooler):
 
 
 @pytest.mark.parametrize("way", ["direct", "pooled"])
-def test_a_failover_to_a_synchronous_standby_leaves_each_row_once(new_orders, full, way):
-    kills, failovers, count, batch = (6, 4, 300_000, 3000) if full else (3, 1, 20_000, 800)
+def test_a_failover_to_a_synchronous_standby_leaves_each_row_once(new_orders, way):
+    kills, failovers, count, batch = (6, 4, 300_000, 3000) if SOAK else (3, 1, 20_000, 800)
     draw = random.Random(way)
     with contextlib.ExitStack() as stack:
         primary = stack.enter_context(Postgres())

@@ -2,7 +2,7 @@
 the database and the job is killed. In the end the copy equals its source. The same with three processes that share the job,
 while the database gains tables; CI leaves that out.
 
-CI: 4 kills and 5,000 accounts. ONCESINK_FULL=1: 20 kills and pgbench's 100,000 accounts. ONCESINK_SEED=N draws the
+CI: 4 kills and 5,000 accounts. ONCESINK_SOAK=1: 20 kills and pgbench's 100,000 accounts. ONCESINK_SEED=N draws the
 same moments and changes again.
 """
 
@@ -12,7 +12,7 @@ import time
 import pytest
 
 from copies import await_equal, guide_settings
-from full import in_full_size
+from full import SOAK, in_full_size
 from pgbench import initialize, load
 from seed import new_seed
 from service import SLOWNESS
@@ -40,8 +40,8 @@ def kill_once(service, draw, aimed):
 
 @pytest.mark.parametrize("tables", ["created", "with_foreign_keys"])
 def test_kills_under_load_leave_a_copy_that_equals_its_source(source, new_capture, database, whole_database_job,
-                                                              tmp_path, full, tables):
-    kills, accounts = (20, 100_000) if full else (4, 5000)
+                                                              tmp_path, tables):
+    kills, accounts = (20, 100_000) if SOAK else (4, 5000)
     seed = new_seed()
     print(f"\nONCESINK_SEED={seed}")
     draw, service = random.Random(seed), whole_database_job

@@ -2,16 +2,16 @@
 out of order, for a read_uncommitted reader in idempotent mode and a
 read_committed one in transactional mode, and the ledger's counts agree with the topics.
 
-CI: 6 kills a layout (transactional: two of the layouts). ONCESINK_FULL=1: 1,000,000 records a
+CI: 6 kills a layout (transactional: two of the layouts). ONCESINK_SOAK=1: 1,000,000 records a
 layout, capped to last 60 s at least, and 30 kills. The classes are printed (pytest -s, or the lines at the end); a class that is missing fails
 the test, because then it has proved less than it says.
 """
 
-import os
 import time
 
 import pytest
 
+from full import FULL, SOAK
 from job import MODES, Job
 from kills import Campaign, assert_counts_agree
 from parallel import SideBySide
@@ -24,24 +24,23 @@ LAYOUTS = {
     "strangers": {"inputs": {"in": 3}, "outputs": {"out": 3}},
 }
 CI_TRANSACTIONAL = ["two_topics_to_one", "strangers"]
-CHECK_S_MAX = 1200      # in the full size, one checker reads the millions of records of several layouts at once
+CHECK_S_MAX = 1200      # in the long run, one checker reads the millions of records of several layouts at once
 
 
-def has_layout(mode, layout, full):
-    return full or mode == "idempotent" or layout in CI_TRANSACTIONAL
+def has_layout(mode, layout):
+    return FULL or mode == "idempotent" or layout in CI_TRANSACTIONAL
 
 
 def pytest_generate_tests(metafunc):
     if "layout" in metafunc.fixturenames:
-        full = os.environ.get("ONCESINK_FULL") == "1"
         metafunc.parametrize("layout", [
             f"{mode}:{layout}" for mode in MODES for layout in LAYOUTS
-            if has_layout(mode, layout, full)])
+            if has_layout(mode, layout)])
 
 # (records, records a second and partition, batch interval, delay a record, kills, least of a class)
 CI = {"count": 45_000, "cap": 1500, "interval_ms": 500, "delay_us": 80, "kills": 6,
       "least": {"unsettled": 4, "none": 1, "part": 1, "all": 1}}
-FULL = {"count": 1_000_000, "cap": 5000, "interval_ms": 1000, "delay_us": 30, "kills": 30,
+LONG = {"count": 1_000_000, "cap": 5000, "interval_ms": 1000, "delay_us": 30, "kills": 30,
         "least": {"unsettled": 20, "none": 5, "part": 5, "all": 3}}
 
 
@@ -53,7 +52,7 @@ def campaign(topics, folder, case, size):
         "rate.max.per.partition": size["cap"]})
     strangers = None
     try:
-        job.feed(size["count"], style="plain" if size is FULL else "mixed")
+        job.feed(size["count"], style="plain" if SOAK else "mixed")
         if layout == "strangers":
             strangers = topics.begin("stranger", topics=[*job.inputs, *job.outputs],
                                      open=list(job.outputs), rate=300)
@@ -80,8 +79,8 @@ def campaign(topics, folder, case, size):
 
 
 @pytest.fixture(scope="module")
-def campaigns(request, topics, tmp_path_factory, full):
-    size = FULL if full else CI
+def campaigns(request, topics, tmp_path_factory):
+    size = LONG if SOAK else CI
     tmp_path_factory.getbasetemp()  # made here: threads would make one each
     side_by_side = SideBySide(
         request, "test_kills_between_plan_and_settlement", "layout",
@@ -105,7 +104,7 @@ def test_kills_between_plan_and_settlement(campaigns, layout):
     got = {"unsettled": unsettled, **classes}
     short = {name: got[name] for name, least in size["least"].items() if got[name] < least}
     assert not short, f"too few of {short}, so this run has proved too little: {line}\n{found}"
-    if size is FULL:
+    if SOAK:
         assert took_s >= 60, line
 
 

@@ -4,7 +4,8 @@ copy equals its source, or the job has said why not: in a warning or a dead lett
 A round has a source and a connector of its own, and two jobs. One creates its tables; the other fills the source's own
 DDL. Several times the source changes, the jobs catch up in batches of a random size, and each table is judged.
 
-Rounds go on for 30 minutes, or for ONCESINK_MINUTES=N. ONCESINK_SEED=N draws the same tables and transactions again.
+Rounds go on for two minutes, for 30 with ONCESINK_SOAK=1, or for ONCESINK_MINUTES=N.
+ONCESINK_SEED=N draws the same tables and transactions again.
 A round that fails leaves its folder, with its story, its SQL, the events, logs and ledgers.
 """
 
@@ -16,9 +17,10 @@ import re
 import shutil
 import time
 
-from campaign import FOLDER, MINUTES, data
+from campaign import FOLDER, data
 from copies import Copy, differences, guide_connector, guide_settings, texts_as
 from debezium import LOGICAL, Capture, Connect
+from full import campaign_s
 from postgres import Postgres
 from postgres_tables import COMMON
 from random_source import copy_ddl, draw_tables, draw_transactions, source_ddl
@@ -234,7 +236,7 @@ def short(row):
 
 def test_each_copy_equals_its_source_or_the_job_has_said_why_not(topics):
     seed, counts = new_seed(), collections.Counter()
-    until, next_crash = time.monotonic() + 60 * MINUTES, 0
+    until, next_crash = time.monotonic() + campaign_s(), 0
     with Postgres(**LOGICAL, fsync="off") as server, Connect(topics, ["postgres"], settings=NEVER) as connect:
         while True:
             print(f"\nONCESINK_SEED={seed}", flush=True)

@@ -3,7 +3,7 @@
 No batch may have more records than its limits allow. Each record arrives once and in order, unless it was skipped, or
 deleted before the job had read it. Each such deleted record is named by an event.
 
-All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. ONCESINK_FULL=1: 60 rounds instead of 6.
+All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. ONCESINK_SOAK=1: 60 rounds instead of 6.
 """
 
 import collections
@@ -13,7 +13,7 @@ import time
 
 import pytest
 
-from full import FULL
+from full import SOAK
 from gaps import COMPACTED, compact, produce, values
 from job import MODES
 from rate_rules import await_settled, settled
@@ -21,7 +21,7 @@ from recover import recover
 from seed import new_seed
 from service import wait_until
 
-ROUNDS = 60 if FULL else 6
+ROUNDS = 60 if SOAK else 6
 BATCHES_A_SECOND = 10
 
 

@@ -5,8 +5,8 @@ Meanwhile inputs are made, deleted and get partitions, outputs refuse records, a
 and end at failpoints. Changes that need a step in between are made as the manuals say. Now and then the step is
 forgotten, as people do. Then the job may refuse to start, and what its message says has to help.
 
-All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. CI: three short lives. ONCESINK_FULL=1: lives
-of two minutes each, for ONCESINK_MINUTES (default: 30).
+All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. CI: three short lives. Outside CI they
+last two minutes. With ONCESINK_SOAK=1 more follow, for 30 minutes or for ONCESINK_MINUTES.
 """
 
 import re
@@ -314,10 +314,10 @@ class Copies(Life):
 
 
 @pytest.fixture(scope="module")
-def lives(request, topics, full):
+def lives(request, topics):
     seed = new_seed()
     side_by_side = SideBySide(request, "test_copies_under_changing_settings", "number",
-                              lambda number: run_lives(Copies, topics, f"copies-{number}", seed, full))
+                              lambda number: run_lives(Copies, topics, f"copies-{number}", seed))
     yield side_by_side
     side_by_side.close()
 

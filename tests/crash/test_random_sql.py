@@ -6,7 +6,8 @@ that were never named before. The settings differ at each start. Each run ends b
 end topics, error topics and tables hold exactly what a model in Python computes from what was sent.
 
 All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. CI: a short life in each delivery mode, and
-in both by turns. ONCESINK_FULL=1: lives of two minutes each, for ONCESINK_MINUTES (default: 30).
+in both by turns. Outside CI they last two minutes. With ONCESINK_SOAK=1 more follow, for 30 minutes or for
+ONCESINK_MINUTES.
 """
 
 import collections
@@ -290,10 +291,10 @@ class Orders(Life):
 
 
 @pytest.fixture(scope="module")
-def lives(request, topics, full):
+def lives(request, topics):
     seed = new_seed()
     side_by_side = SideBySide(request, "test_sql_in_a_changing_world", "mode",
-                              lambda mode: run_lives(Orders, topics, f"sql-{mode}", seed, full))
+                              lambda mode: run_lives(Orders, topics, f"sql-{mode}", seed))
     yield side_by_side
     side_by_side.close()
 

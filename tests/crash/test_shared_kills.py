@@ -2,7 +2,8 @@
 are also paused for longer than their session, one hangs in COPY, and PostgreSQL crashes. Rows, outputs and dead letters
 equal what an independent program computes.
 
-CI: 4 kills, a pause and a crash within 40,000 orders. ONCESINK_FULL=1: 30, 5 and 3 within 500,000, also through PgBouncer.
+CI: 4 kills, a pause and a crash within 40,000 orders. ONCESINK_SOAK=1: 30, 5 and 3 within 500,000.
+Outside CI it also runs through PgBouncer.
 """
 
 import contextlib
@@ -13,13 +14,13 @@ import time
 
 import pytest
 
-from full import FULL
+from full import FULL, SOAK
 from members import SESSION_S
 from orders import PARTITIONS, cents, is_bad
 from postgres import Pooler, Postgres
 from shared_sql import TO_TABLE, TO_TOPIC, Crew, group_offsets, lose_ledger
 
-KILLS, PAUSES, CRASHES, COUNT = (30, 5, 3, 500_000) if FULL else (4, 1, 1, 40_000)
+KILLS, PAUSES, CRASHES, COUNT = (30, 5, 3, 500_000) if SOAK else (4, 1, 1, 40_000)
 CENTS_MAX = 9990    # PostgreSQL refuses more: one order in a thousand
 IN_DATABASE = ["database-after-commit", "database-before-note", "database-before-commit", "takeover-before-claim"]
 IN_KAFKA = ["deliver-last-acked", "settle-before-commit", "transaction-after-commit", "takeover-after-claim"]

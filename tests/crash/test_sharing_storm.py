@@ -4,25 +4,25 @@ the coordinators move to other brokers; and now and then all members are restart
 Each record is there once and in order. After the last fault of a round, every partition goes on in time.
 
 All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. The moments differ a little each time.
-With ONCESINK_FULL=1 it lasts for an hour with 12 members, or for ONCESINK_MINUTES; else for three minutes with 6.
+With ONCESINK_SOAK=1 it lasts for an hour with 12 members, or for ONCESINK_MINUTES; else for two minutes with 6.
 """
 
 import collections
-import os
 import random
 import statistics
 import threading
 import time
 
 from cluster import INTERNAL, Cluster
+from full import SOAK, campaign_s
 from kafka import LONG_LIVED
 from members import HEARTBEAT_S, SESSION_S, Members
 from seed import new_seed
 from trouble import Trouble, make_internal_topics
 
-STORM_S, STORM_FULL_S = 180, 60 * float(os.environ.get("ONCESINK_MINUTES") or 60)
-MEMBERS, MEMBERS_FULL = 6, 12
+MEMBERS = 12 if SOAK else 6
 PARTITIONS = 12
+MORE_S_MAX = 240                        # if a kind of fault hasn't been drawn yet
 RATE = 240                              # records a second, of all input partitions
 TAKEOVER_S_MAX = HEARTBEAT_S + 1        # after the end of the dead member's session
 RESTART_S_MAX = 2
@@ -64,9 +64,12 @@ class Storm:
     def say(self, *words):
         print(f"{time.strftime('%H:%M:%S')} {time.monotonic() - self.began:6.1f} s", *words, flush=True)
 
+    def has_had_all(self):
+        return all(self.counts[what] for what in [*self.BACK_S, "move", "restarts"])
+
     def run(self, duration_s):
         rounds, shaken = [], False
-        while time.monotonic() < self.began + duration_s:
+        while time.monotonic() < self.began + duration_s + (0 if self.has_had_all() else MORE_S_MAX):
             rounds = rounds or self.random.sample(ROUNDS, len(ROUNDS))
             standstills = self.standstills.count
             try:
@@ -180,23 +183,23 @@ class Storm:
         self.counts["restarts"] += 1
 
 
-def test_a_storm(peer, tmp_path, name, full):
+def test_a_storm(peer, tmp_path, name):
     seed = new_seed()
     print(f"\nONCESINK_SEED={seed}", flush=True)
-    with Cluster(jvm_options=[LONG_LIVED] if full else []) as cluster:
+    with Cluster(jvm_options=[LONG_LIVED] if SOAK else []) as cluster:
         topics = peer.at(cluster.bootstrap)
         make_internal_topics(topics)
-        members = Members(topics, tmp_path, name, count=MEMBERS_FULL if full else MEMBERS, partitions=PARTITIONS)
+        members = Members(topics, tmp_path, name, count=MEMBERS, partitions=PARTITIONS)
         try:
             members.feed_on(RATE)
             members.start()
             members.await_output()
             storm = Storm(members, Trouble(cluster, topics, random.Random(seed)), seed)
-            storm.run(STORM_FULL_S if full else STORM_S)
+            storm.run(campaign_s(soak_minutes=60))
             members.finish()
         finally:
             members.close()
     print(f"{members.sent} records; {dict(storm.counts)}; longest silences {dict(storm.longest_s)}; "
           f"standstills {storm.standstills.count}")
-    assert all(storm.counts[what] for what in [*Storm.BACK_S, "move", "restarts"]), "this run has proved too little"
+    assert storm.has_had_all(), "this run has proved too little"
     assert storm.counts["rounds"] > storm.standstills.count, "the machine stood still too often"

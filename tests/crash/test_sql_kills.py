@@ -2,7 +2,7 @@
 program computes from the input, and a second connection never sees tables, rejects and offsets of different
 prefixes of it.
 
-CI: 5 kills of each job and 30,000 orders. ONCESINK_FULL=1: 30 kills and 500,000 orders.
+CI: 5 kills of each job and 30,000 orders. ONCESINK_SOAK=1: 30 kills and 500,000 orders.
 """
 
 import random
@@ -12,6 +12,7 @@ import time
 
 import pytest
 
+from full import SOAK
 from job import MODES
 from orders import OrdersJob, Prefixes, is_bad
 
@@ -87,9 +88,9 @@ def run_through_kills(job, kills, count, draw):
 
 
 @pytest.mark.parametrize("mode", MODES)
-def test_kills_leave_topics_and_tables_as_one(topics, tmp_path, name, full, mode):
+def test_kills_leave_topics_and_tables_as_one(topics, tmp_path, name, mode):
     """Two jobs with the same pipeline in a row: the second reads what the first has let through."""
-    kills, count = (30, 500_000) if full else (5, 30_000)
+    kills, count = (30, 500_000) if SOAK else (5, 30_000)
     draw = random.Random(7)
     # Memory cuts each batch in two, so that the second half is read while the first is delivered.
     settings = {"batch.interval.ms": 50, "batch.max.records": count // kills // 3, "recovery.settle.ms": 200,

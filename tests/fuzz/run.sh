@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # run.sh [NAME...]: fuzzes these targets of the preset `fuzz`, or all, one after another.
 #
-#   ONCESINK_FUZZ_SECONDS   for each target; default: 180
+#   ONCESINK_FUZZ_SECONDS   for each target; default: 30, and 180 with ONCESINK_SOAK=1
 #   ONCESINK_SEED           libFuzzer's seed; default: a random one
 #
 # Each target begins with corpus/NAME, which is only read. Its log and a failing input stay in
@@ -9,7 +9,9 @@
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.." || exit 1
 
-seconds=${ONCESINK_FUZZ_SECONDS:-180}
+seconds=30
+[ -z "${ONCESINK_SOAK:-}" ] || seconds=180
+seconds=${ONCESINK_FUZZ_SECONDS:-$seconds}
 seed=${ONCESINK_SEED:-$((RANDOM * 32768 + RANDOM + 1))}
 found=build/fuzz/found
 # For libFuzzer, 0 means no end, or a seed of its own.

@@ -16,7 +16,7 @@
 
 enum {
     QUESTIONS = 60000,
-    QUESTIONS_FULL = 10000000,
+    QUESTIONS_SOAK = 10000000,
     QUESTIONS_OF_A_TEXT = 6,
     TEXT_SIZE = 16384,
     DEEP_MAX = 3000,
@@ -427,7 +427,7 @@ static void compare(struct library *sides, const struct text *json, const struct
 
 static void random_questions_have_the_answers_of_sqlite_3_40(void **state)
 {
-    const unsigned questions = getenv("ONCESINK_FULL") != NULL ? QUESTIONS_FULL : QUESTIONS;
+    const unsigned questions = getenv("ONCESINK_SOAK") != NULL ? QUESTIONS_SOAK : QUESTIONS;
     static struct text json;
     static struct text path;
     struct user_sql_json *fast = NULL;

@@ -16,7 +16,6 @@ stays when the life has failed.
 
 import base64
 import collections
-import os
 import random
 import re
 import shlex
@@ -26,6 +25,7 @@ import sqlite3
 import subprocess
 import time
 
+from full import FULL, campaign_s
 from kafka import java
 from recover import recover
 from service import BUILD, EXIT_S_MAX, PATCHED, SLOWNESS, program
@@ -33,7 +33,6 @@ from service import BUILD, EXIT_S_MAX, PATCHED, SLOWNESS, program
 FOLDER = BUILD.parent / "campaigns"
 SHORT_S = 25                    # a life in CI, without its end
 LONG_S = 120
-MINUTES = float(os.environ.get("ONCESINK_MINUTES") or 30)       # of a campaign with ONCESINK_FULL=1
 STILL_S_MAX = 100 * SLOWNESS
 HELD_S = 8 * SLOWNESS           # without a record, until somebody looks whether a topic stands still
 WORK_S_MAX = 45 * SLOWNESS      # a missing topic is waited for for 30 s
@@ -350,15 +349,15 @@ class Life:
             shutil.rmtree(self.folder)
 
 
-def run_lives(life_class, topics, name, seed, full):
+def run_lives(life_class, topics, name, seed):
     """One short life, or long ones until the minutes are over. Each prints the seed that draws it again. Returns all
     their counts."""
-    counts, until = collections.Counter(), time.monotonic() + 60 * MINUTES
+    counts, until = collections.Counter(), time.monotonic() + campaign_s()
     while True:
         print(f"{name}: ONCESINK_SEED={seed}", flush=True)
         life, trouble = life_class(topics, name, seed), None
         try:
-            life.run(LONG_S if full else SHORT_S)
+            life.run(LONG_S if FULL else SHORT_S)
             life.verify()
         except BaseException as what:
             trouble = what
@@ -368,6 +367,6 @@ def run_lives(life_class, topics, name, seed, full):
             counts.update(life.counts, lives=1, records=len(life.sent))
             life.close(keep=trouble is not None)
             print(f"{name} {seed}: {'FAILED, ' if trouble else ''}{dict(life.counts)}", flush=True)
-        if not full or time.monotonic() > until:
+        if not FULL or time.monotonic() > until:
             return counts
         seed += 1

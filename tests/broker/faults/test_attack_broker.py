@@ -8,6 +8,7 @@ import time
 
 import pytest
 
+from full import SOAK
 from kafka import Kafka
 
 DAY_MS = 86_400_000
@@ -63,9 +64,9 @@ def test_answers_that_come_too_late_are_neither_lost_nor_doubled(own, at, new_jo
     assert doubles(job) == []
 
 
-def test_a_broker_that_stood_still_serves_the_dead_first(own, at, new_job, full):
+def test_a_broker_that_stood_still_serves_the_dead_first(own, at, new_job):
     """The requests of a killed process lie in the broker, which wakes long after the next start."""
-    for _ in range(3 if full else 1):
+    for _ in range(3 if SOAK else 1):
         job = new_job(at=at)
         job.feed(40_000)
         job.service.start(delay_us=100)     # four seconds, of which the first tally may take some
@@ -124,12 +125,12 @@ def test_a_smaller_max_message_bytes_while_running(own, at, new_job):
     job.assert_exactly_once(33_000)
 
 
-def test_a_broker_and_a_service_that_die_in_turns(own, at, new_job, full):
+def test_a_broker_and_a_service_that_die_in_turns(own, at, new_job):
     """Also both at once, and in recovery."""
     draw = random.Random(5)
     job = new_job(at=at, settings={"recovery.settle.ms": 300})
     fed = 0
-    for turn in range(9 if full else 3):
+    for turn in range(9 if SOAK else 3):
         job.feed(4000, first=fed)
         fed += 4000
         if not job.service.running():

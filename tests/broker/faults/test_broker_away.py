@@ -6,20 +6,13 @@ import time
 import pytest
 
 from full import FULL, in_full_size
-from kafka import Kafka
 
 COUNT = 12_000
 
 
-@pytest.fixture(scope="module")
-def own():
-    with Kafka() as running:
-        yield running
-
-
 @pytest.fixture
-def job(own, peer, new_job):
-    return new_job(at=peer.at(own.bootstrap), settings={"batch.interval.ms": 500})
+def job(broker, new_job):
+    return new_job(settings={"batch.interval.ms": 500})
 
 
 def in_mid_batch(job):
@@ -43,54 +36,54 @@ def goes_on(job, pid):
 
 
 @pytest.mark.parametrize("how", ["kill", "stop"] if FULL else ["kill"])
-def test_a_broker_that_restarts_in_mid_batch(own, job, how):
+def test_a_broker_that_restarts_in_mid_batch(broker, job, how):
     in_mid_batch(job)
-    getattr(own, how)()
-    own.start()
+    getattr(broker, how)()
+    broker.start()
     goes_on(job, job.service.pid)
 
 
 @in_full_size
-def test_a_broker_that_is_away_for_a_while(own, job):
+def test_a_broker_that_is_away_for_a_while(broker, job):
     """From the middle of a batch on."""
     in_mid_batch(job)
-    own.kill()
+    broker.kill()
     time.sleep(60)
     assert job.service.running(), job.service.log_tail()
-    own.start()
+    broker.start()
     goes_on(job, job.service.pid)
 
 
-def test_a_broker_that_comes_only_after_the_service(own, job):
+def test_a_broker_that_comes_only_after_the_service(broker, job):
     """Ready waits for no broker; what is asked of it is answered when it comes."""
     job.feed(500)
-    own.stop()
+    broker.stop()
     job.service.start()
     time.sleep(2)
     assert job.service.running()
-    own.start()
+    broker.start()
     job.await_relayed(500)
     job.service.stop()
     job.assert_exactly_once(500)
 
 
-def test_a_stop_while_the_broker_is_away_ends_in_time(own, job):
+def test_a_stop_while_the_broker_is_away_ends_in_time(broker, job):
     in_mid_batch(job)
     job.service.close_ledger()
-    own.kill()
+    broker.kill()
     try:
         job.service.terminate()
         time.sleep(0.2)
         job.service.terminate()
         assert job.service.wait(120) == 75, job.service.log_tail()
     finally:
-        own.start()
+        broker.start()
     job.service.start()
     goes_on(job, job.service.pid)
 
 
 @in_full_size
-def test_a_marker_before_our_offset_and_another_leader_epoch_behind_it(own, job):
+def test_a_marker_before_our_offset_and_another_leader_epoch_behind_it(broker, job):
     """What was read before ends in a transaction's marker, which no reader sees, so it can't be compared; the
     restarted broker leads in another epoch. Then the leader is asked, and reading goes on."""
     job.service.settings["log.level"] = "debug"
@@ -98,8 +91,8 @@ def test_a_marker_before_our_offset_and_another_leader_epoch_behind_it(own, job)
     job.service.start()
     job.await_relayed(300)
     job.service.stop()
-    own.stop()
-    own.start()
+    broker.stop()
+    broker.start()
     job.feed(300, first=300, transaction=300)
     job.service.start()
     job.await_relayed(600)

@@ -8,7 +8,7 @@ broker never sees the request, or it executes it.
 
 Each case has a job of its own, which reads a topic that goes on growing; many run side by side. A case
 whose code was never answered fails. At the end codes, kills and restarts come at random for some seconds.
-ONCESINK_FULL=1: for five minutes, and another seed each time.
+ONCESINK_FULL=1: for two minutes, with another seed. ONCESINK_SOAK=1: for five.
 """
 
 import collections
@@ -19,10 +19,11 @@ from typing import NamedTuple
 
 import pytest
 
-from full import FULL
+from full import FULL, campaign_s
 from job import MODES, Job
 from parallel import SideBySide
 from proxy import Api, answer, delay
+from seed import new_seed
 from service import PATCHED, SLOWNESS
 from wire import Error, body_of, errors, produced, refusal
 
@@ -33,7 +34,7 @@ BATCH_MS = 250
 WORKERS = 8
 PLAY_S_MAX = 120 * SLOWNESS
 SLOW_S, SOON_S = 3, 0.1     # longer than the settle wait
-RANDOM_S, RANDOM_S_FULL = 20, 300
+RANDOM_S = campaign_s(soak_minutes=5) if FULL else 20
 TURN_S = 1.5                # a code's turn at most
 KILLS, STOPS = 0.15, 0.1    # the chance that the process is killed in it, and that its code ends the job
 LOOK_S = 0.05
@@ -530,11 +531,11 @@ def judge_end(service, cases):
 
 
 @pytest.fixture(scope="module")
-def randoms(request, open_play, full):
-    seed = time.time_ns() if full else 1
+def randoms(request, open_play):
+    seed = new_seed() if FULL else 1
     print(f"\nseed {seed}")
     running = SideBySide(request, "test_codes_and_kills_at_random", "mode",
-                         lambda mode: at_random(mode, open_play, RANDOM_S_FULL if full else RANDOM_S, seed))
+                         lambda mode: at_random(mode, open_play, RANDOM_S, seed))
     yield running
     running.close()
 

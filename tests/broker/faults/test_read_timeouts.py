@@ -1,7 +1,7 @@
 """A leader that takes requests and answers nothing: fetch.timeout.ms and task.max.failures, on three
 brokers behind a proxy that holds back what one of them is asked.
 
-By default: time-outs of two seconds. ONCESINK_FULL=1: those of the defaults, and a leader away for 30 s.
+By default: time-outs of two seconds. ONCESINK_SOAK=1: those of the defaults, and a leader away for 30 s.
 """
 
 import contextlib
@@ -13,11 +13,11 @@ import time
 import pytest
 
 from cluster import Cluster
-from full import FULL, in_full_size
+from full import SOAK, in_full_size
 from job import MODES, Job
 from proxy import Api, Proxy, delay
 
-TIMEOUT_MS, HELD_S = (10_000, 34) if FULL else (2000, 7)
+TIMEOUT_MS, HELD_S = (10_000, 34) if SOAK else (2000, 7)
 SLOW = {mode: MODES[mode] for mode in ("idempotent", "transactional")}
 RECORDS = 3000
 

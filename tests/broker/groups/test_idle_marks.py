@@ -7,7 +7,6 @@ fast (ONCESINK_CLOCK_SPEED, debug builds). ONCESINK_FULL=1: 6 minutes after whic
 refreshes is forgotten.
 """
 
-import os
 import time
 
 import pytest
@@ -28,12 +27,6 @@ def forgetful():
     """Keeps a group's offsets for two minutes, and doesn't verify transactions."""
     with Kafka(offsets_retention_minutes=2, offsets_retention_check_interval_ms=5000,
                transaction_partition_verification_enable="false") as running:
-        yield running
-
-
-@pytest.fixture(scope="module")
-def usual():
-    with Kafka() as running:
         yield running
 
 
@@ -83,10 +76,10 @@ class Idle:
         self.job.assert_exactly_once(self.fed)
 
 
-def test_a_mark_is_renewed_in_a_quarter_of_the_time_that_brokers_say(forgetful, usual, peer, new_job):
+def test_a_mark_is_renewed_in_a_quarter_of_the_time_that_brokers_say(forgetful, kafka, peer, new_job):
     """A minute passes in a second: marks come every half second where offsets are kept for two
     minutes, and every 10 s where they are kept for a week."""
-    idle = {mode: [Idle(kafka, peer, new_job, mode, clock_speed=60) for kafka in (forgetful, usual)]
+    idle = {mode: [Idle(each, peer, new_job, mode, clock_speed=60) for each in (forgetful, kafka)]
             for mode in MODES}
     time.sleep(2)
     began_ms = time.time() * 1000
@@ -102,11 +95,11 @@ def test_a_mark_is_renewed_in_a_quarter_of_the_time_that_brokers_say(forgetful, 
             each.ends_well()
 
 
-def test_brokers_that_do_not_verify_transactions_are_told_once(forgetful, usual, peer, new_job):
+def test_brokers_that_do_not_verify_transactions_are_told_once(forgetful, kafka, peer, new_job):
     """Where it matters: in transactional mode (tests/model: transactional -DNOVERIFY)."""
     warning = "relies on brokers that verify transactions: these are told not to"
-    jobs = {(kafka, mode): new_job(at=peer.at(kafka.bootstrap), settings=MODES[mode])
-            for kafka in (forgetful, usual) for mode in MODES}
+    jobs = {(each, mode): new_job(at=peer.at(each.bootstrap), settings=MODES[mode])
+            for each in (forgetful, kafka) for mode in MODES}
     for job in jobs.values():
         job.service.start()
     jobs[forgetful, "transactional"].service.await_log(warning)
@@ -119,9 +112,9 @@ def test_brokers_that_do_not_verify_transactions_are_told_once(forgetful, usual,
 
 
 @in_full_size
-def test_eight_idle_days_leave_the_mark_young(usual, peer, new_job):
+def test_eight_idle_days_leave_the_mark_young(kafka, peer, new_job):
     speed = IDLE_DAYS * DAY_S // IDLE_S
-    idle = {mode: Idle(usual, peer, new_job, mode, clock_speed=speed) for mode in MODES}
+    idle = {mode: Idle(kafka, peer, new_job, mode, clock_speed=speed) for mode in MODES}
     marks = {mode: each.mark() for mode, each in idle.items()}
     began_ms = time.time() * 1000
     time.sleep(IDLE_S)
@@ -138,7 +131,8 @@ def test_eight_idle_days_leave_the_mark_young(usual, peer, new_job):
         each.ends_well()
 
 
-def in_six_minutes_a_mark_outlives_its_retention(forgetful, peer, new_job):
+@in_full_size
+def test_in_six_minutes_a_mark_outlives_its_retention(forgetful, peer, new_job):
     idle = {mode: Idle(forgetful, peer, new_job, mode) for mode in MODES}
     marks = {mode: each.mark() for mode, each in idle.items()}
     topics, control = peer.at(forgetful.bootstrap), "control"
@@ -150,7 +144,3 @@ def in_six_minutes_a_mark_outlives_its_retention(forgetful, peer, new_job):
     for mode, each in idle.items():
         assert each.mark() == marks[mode]
         each.ends_well()
-
-
-if os.environ.get("ONCESINK_FULL") == "1":
-    test_in_six_minutes_a_mark_outlives_its_retention = in_six_minutes_a_mark_outlives_its_retention

@@ -9,6 +9,7 @@ import time
 import pytest
 
 import service as service_module
+from full import SOAK
 from proxy import Api, delay
 
 RSS_KIB_MAX = 13 * 1024
@@ -40,7 +41,7 @@ def cpu_seconds(pid):
 
 @pytest.mark.parametrize("mode, relayed", [
     ("idempotent", 0), ("idempotent", 100_000), ("transactional", 100_000)])
-def test_idle_it_takes_little(release, new_job, full, mode, relayed):
+def test_idle_it_takes_little(release, new_job, mode, relayed):
     """Connected, with topics known, batch interval at its default of 1 s, nothing to relay (any more)."""
     job = new_job(settings={"batch.interval.ms": 1000, "delivery.mode": mode})
     if relayed:
@@ -49,7 +50,7 @@ def test_idle_it_takes_little(release, new_job, full, mode, relayed):
     if relayed:
         job.await_relayed(relayed)
     time.sleep(5)
-    seconds = 60 if full else 20
+    seconds = 60 if SOAK else 20
     before = cpu_seconds(job.service.pid)
     time.sleep(seconds)
     share = (cpu_seconds(job.service.pid) - before) / seconds

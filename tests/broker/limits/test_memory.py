@@ -2,7 +2,7 @@
 24 MiB more than that.
 
 What is charged to the group beside the process's own memory (page cache of the ledger, socket buffers) the kernel
-can take back. With ONCESINK_FULL=1 the backlog is 5 GB.
+can take back. With ONCESINK_SOAK=1 the backlog is 5 GB.
 """
 
 import tempfile
@@ -13,7 +13,7 @@ import pytest
 
 import service as service_module
 from control_group import MemoryLimit
-from full import FULL, in_full_size
+from full import FULL, SOAK, in_full_size
 from job import MODES
 from kafka import Kafka
 from proxy import Api, answer
@@ -24,7 +24,7 @@ MIB = 1 << 20
 BESIDE = 24 * MIB
 LARGE = 1_000_000
 MAJOR_FAULTS_MAX = 2000     # reads of pages that were taken away: more would be thrashing
-RUN_S_MAX = 900 if FULL else 120
+RUN_S_MAX = 900 if SOAK else 120
 
 
 @pytest.fixture(autouse=True)
@@ -115,7 +115,7 @@ def drop_topics(job):
     job.topics("delete_topics", topics=[*job.inputs, *job.outputs])
 
 
-@pytest.mark.parametrize("memory, count", [(32 * MIB, 5000 if FULL else 300), (4 * MIB, 1000 if FULL else 90)])
+@pytest.mark.parametrize("memory, count", [(32 * MIB, 5000 if SOAK else 300), (4 * MIB, 1000 if SOAK else 90)])
 @pytest.mark.parametrize("mode", ["idempotent", "transactional"])
 def test_a_backlog_of_large_records_is_relayed_though_killed_in_the_middle(new_job, mode, memory, count):
     """One batch of all there is; what was delivered before the kill is read back within the same limit."""

@@ -12,18 +12,11 @@ import time
 
 import pytest
 
-from full import FULL, in_full_size
+from full import FULL, SOAK, in_full_size
 from job import MODES
-from kafka import Kafka
 from service import SLOWNESS, program
 
 HOUR_MS = 3_600_000
-
-
-@pytest.fixture(scope="module")
-def own():
-    with Kafka() as running:
-        yield running
 
 
 def wall_ms():
@@ -215,15 +208,15 @@ def test_an_idle_job_with_a_short_interval_writes_nothing(new_job):
 
 @in_full_size
 @pytest.mark.parametrize("mode", ["idempotent", "transactional"] if FULL else ["idempotent"])
-def test_a_broker_that_dies_and_comes_back_after_many_ticks_lifts_no_cap(own, peer, new_job, mode):
-    job = new_job(at=peer.at(own.bootstrap), settings={
+def test_a_broker_that_dies_and_comes_back_after_many_ticks_lifts_no_cap(broker, new_job, mode):
+    job = new_job(settings={
         **MODES[mode], "batch.interval.ms": 100, "rate.max.per.partition": 200})
     job.feed(3000, style="plain")
     job.service.start()
     await_batches(job, 5)
-    own.kill()
+    broker.kill()
     time.sleep(2)
-    own.start()
+    broker.start()
     job.await_relayed(3000)
     job.service.stop()
     assert_capped(job, 60)
@@ -232,14 +225,14 @@ def test_a_broker_that_dies_and_comes_back_after_many_ticks_lifts_no_cap(own, pe
 
 
 @in_full_size
-def test_a_broker_that_stands_still_for_less_than_ten_ticks_delays_them_and_none_is_lost(own, peer, new_job):
-    job = new_job(at=peer.at(own.bootstrap), settings={"batch.interval.ms": 1500, "rate.max.per.partition": 100})
+def test_a_broker_that_stands_still_for_less_than_ten_ticks_delays_them_and_none_is_lost(broker, new_job):
+    job = new_job(settings={"batch.interval.ms": 1500, "rate.max.per.partition": 100})
     job.feed(9000, style="plain")
     job.service.start()
     await_batches(job, 2)
-    own.process.send_signal(signal.SIGSTOP)
+    broker.process.send_signal(signal.SIGSTOP)
     time.sleep(5)
-    own.process.send_signal(signal.SIGCONT)
+    broker.process.send_signal(signal.SIGCONT)
     await_batches(job, 7)
     job.service.stop()
     assert_capped(job, 450)
@@ -265,7 +258,7 @@ def test_starts_one_after_another_run_no_tick_twice(new_job):
     assert_ticks(job, 1000, starts)
 
 
-@pytest.mark.parametrize("seed", range(12 if FULL else 1))
+@pytest.mark.parametrize("seed", range(12 if SOAK else 1))
 @pytest.mark.parametrize("mode", ["idempotent", "transactional"])
 def test_whatever_happens_to_clock_and_process_no_tick_is_lost_or_doubled(new_job, mode, seed):
     """Sleeps of up to thirty intervals, kills, stops and standstills, in any order."""

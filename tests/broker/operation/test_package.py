@@ -24,6 +24,7 @@ from pods import Node, manifest
 from secured import Authority
 from service import SLOWNESS
 
+CLONES = True       # for resume.py
 COUNT = 3000
 CA_FILE = "/etc/ssl/certs/ca-certificates.crt"
 BUILD = "cmake --build --preset release --target package"

@@ -11,7 +11,6 @@ import pytest
 
 import confined
 import prometheus_text
-from kafka import Kafka
 from manager import Manager
 from manual import text
 from recover import recover
@@ -341,26 +340,20 @@ def test_a_library_call_that_hangs_ends_the_process(new_job):
     job.assert_exactly_once(300)
 
 
-@pytest.fixture(scope="module")
-def own():
-    with Kafka() as running:
-        yield running
-
-
 @pytest.fixture
-def frozen(own):
+def frozen(broker):
     """Its process stands still (SIGSTOP) while this runs: connections stay open, nothing answers."""
     def freeze():
-        own.process.send_signal(signal.SIGSTOP)
-        return own
+        broker.process.send_signal(signal.SIGSTOP)
+        return broker
     yield freeze
-    own.process.send_signal(signal.SIGCONT)
+    broker.process.send_signal(signal.SIGCONT)
 
 
 @pytest.mark.parametrize("mode", ["idempotent", "transactional"])
-def test_a_broker_that_stands_still_in_mid_batch_is_waited_for(own, peer, new_job, frozen, manager,
+def test_a_broker_that_stands_still_in_mid_batch_is_waited_for(broker, new_job, frozen, manager,
                                                                mode):
-    job = new_job(at=peer.at(own.bootstrap), settings={"shutdown.timeout.ms": 1000,
+    job = new_job(settings={"shutdown.timeout.ms": 1000,
                                                        "delivery.mode": mode})
     job.feed(2000)
     in_mid_batch(job, delay_us=1000, environment=manager.environment(watchdog_s=2))
@@ -371,7 +364,7 @@ def test_a_broker_that_stands_still_in_mid_batch_is_waited_for(own, peer, new_jo
     time.sleep(3.5)
     assert job.service.running(), job.service.log_tail()
     assert widest_gap(manager.times("WATCHDOG"), began, time.monotonic()) < 3
-    own.process.send_signal(signal.SIGCONT)
+    broker.process.send_signal(signal.SIGCONT)
     job.await_relayed(2000)
     assert job.service.pid == pid
     job.service.await_log("batch 1 settled")
@@ -388,15 +381,15 @@ def test_a_broker_that_stands_still_in_mid_batch_is_waited_for(own, peer, new_jo
     took = time.monotonic() - began
     print(f"\nforced stop with a broker that stands still: exit {code} after {took:.1f} s")
     assert code == 75, job.service.log_tail()
-    own.process.send_signal(signal.SIGCONT)
+    broker.process.send_signal(signal.SIGCONT)
     job.service.start()
     job.await_relayed(4000)
     job.service.stop()
     job.assert_exactly_once(4000)
 
 
-def test_a_broker_that_stands_still_at_the_start_is_waited_for(own, peer, new_job, frozen, manager):
-    job = new_job(at=peer.at(own.bootstrap))
+def test_a_broker_that_stands_still_at_the_start_is_waited_for(broker, new_job, frozen, manager):
+    job = new_job()
     job.feed(300)
     frozen()
     job.service.start(environment=manager.environment(watchdog_s=2))
@@ -410,7 +403,7 @@ def test_a_broker_that_stands_still_at_the_start_is_waited_for(own, peer, new_jo
     began = time.monotonic()
     assert job.service.wait(120 * SLOWNESS) == 0, job.service.log_tail()
     print(f"\nstop while starting, with a broker that stands still: {time.monotonic() - began:.1f} s")
-    own.process.send_signal(signal.SIGCONT)
+    broker.process.send_signal(signal.SIGCONT)
     job.service.start()
     job.await_relayed(300)
     job.service.stop()

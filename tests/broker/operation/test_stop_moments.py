@@ -3,7 +3,7 @@ each plan; the next start has nothing to clear up. Forced leaves at most one bat
 doubles anything.
 
 The moments are every named step of a batch (ONCESINK_FAILPOINT=NAME:term) and random ones; the interval is so short
-that the next plan is nearly always due, and joined with the settlement. ONCESINK_FULL=1: many more.
+that the next plan is nearly always due, and joined with the settlement. ONCESINK_SOAK=1: many more.
 """
 
 import random
@@ -14,15 +14,14 @@ import time
 
 import pytest
 
-from full import FULL, in_full_size
+from full import FULL, SOAK, in_full_size
 from job import MODES
-from kafka import Kafka
 from proxy import Api, hold
 from recover import recover
 from service import SLOWNESS
 
 BATCH = 60
-STOPS = 200 if FULL else 10
+STOPS = 200 if SOAK else 10
 BOTH = ["idempotent", "transactional"]
 
 IN_A_BATCH = ["plan-asked", "plan-before-commit", "plan-after-commit", "deliver-first",
@@ -40,12 +39,6 @@ RECOVERY = {
 }
 
 HANGS = [(mode, again) for mode in BOTH for again in ("in time", "never")]
-
-
-@pytest.fixture(scope="module")
-def own():
-    with Kafka() as running:
-        yield running
 
 
 def busy(new_job, mode, **how):
@@ -215,34 +208,34 @@ def test_a_stop_while_a_settlement_waits_for_a_persons_lock_plans_nothing(new_jo
 
 
 @in_full_size
-def test_a_stop_with_the_broker_away_between_batches_ends_in_order(own, peer, new_job):
-    job = new_job(at=peer.at(own.bootstrap))
+def test_a_stop_with_the_broker_away_between_batches_ends_in_order(broker, new_job):
+    job = new_job()
     job.feed(300)
     job.service.start()
     job.await_relayed(300)
     time.sleep(0.5)
-    own.kill()
+    broker.kill()
     try:
         time.sleep(1)
         job.service.terminate()
         assert job.service.wait(120 * SLOWNESS) == 0, job.service.log_tail()
         assert job.service.in_doubt() is None
     finally:
-        own.start()
+        broker.start()
     job.feed(300, first=300)
     relay_the_rest(job, 600)
 
 
 @in_full_size
 @pytest.mark.parametrize("mode", BOTH)
-def test_a_stop_with_the_broker_away_in_mid_batch_is_forced_in_time(own, peer, new_job, mode):
-    job = new_job(at=peer.at(own.bootstrap), settings={**MODES[mode], "shutdown.timeout.ms": 2000})
+def test_a_stop_with_the_broker_away_in_mid_batch_is_forced_in_time(broker, new_job, mode):
+    job = new_job(settings={**MODES[mode], "shutdown.timeout.ms": 2000})
     job.feed(3000)
     job.service.start(delay_us=1000)
     while job.service.in_doubt() is None:
         time.sleep(0.01)
     time.sleep(0.5)
-    own.kill()
+    broker.kill()
     try:
         began = time.monotonic()
         job.service.terminate()
@@ -250,17 +243,17 @@ def test_a_stop_with_the_broker_away_in_mid_batch_is_forced_in_time(own, peer, n
         assert time.monotonic() - began >= 2
         assert job.service.in_doubt() is not None
     finally:
-        own.start()
+        broker.start()
     relay_the_rest(job, 3000)
 
 
 @in_full_size
 @pytest.mark.parametrize("mode", BOTH)
-def test_a_stop_in_a_recovery_with_the_broker_away_is_forced_in_time(own, peer, new_job, mode):
-    job = new_job(at=peer.at(own.bootstrap), settings={**MODES[mode], "shutdown.timeout.ms": 2000})
+def test_a_stop_in_a_recovery_with_the_broker_away_is_forced_in_time(broker, new_job, mode):
+    job = new_job(settings={**MODES[mode], "shutdown.timeout.ms": 2000})
     job.feed(3000)
     assert job.service.run(failpoint="deliver-middle:kill") == -9
-    own.kill()
+    broker.kill()
     try:
         for _ in range(2):      # the second start finds what the first left
             job.service.start()
@@ -269,7 +262,7 @@ def test_a_stop_in_a_recovery_with_the_broker_away_is_forced_in_time(own, peer, 
             assert job.service.wait(120 * SLOWNESS) == 75, job.service.log_tail()
             assert job.service.in_doubt()["batch"] == 1
     finally:
-        own.start()
+        broker.start()
     relay_the_rest(job, 3000)
 
 

@@ -3,7 +3,6 @@
 Here one hand-made event tells the job a table's columns. Then the test fills the copy itself."""
 
 import re
-from pathlib import Path
 
 import prometheus_text
 import pytest
@@ -12,7 +11,7 @@ from full import in_full_size
 from mysql import MariaDB
 from mysql_tables import TYPES
 from relay import relayed
-from service import program
+from service import PRESET
 from sql_case import encoded
 
 PLAIN = "CREATE TABLE t (id int PRIMARY KEY, v text); INSERT INTO t VALUES (1, 'secret-a'), (2, 'secret-b'), (3, 'secret-c');"
@@ -320,9 +319,8 @@ def test_pieces_shrink_for_wide_rows(shop, no_time_limit):
 
 
 @in_full_size
+@pytest.mark.skipif(PRESET in ("asan", "tsan"), reason="a sanitizer needs memory of its own")
 def test_wide_rows_take_less_than_64_mib(shop, no_time_limit):
-    if re.search(b"lib[at]san", Path(program("oncesink-recover")).read_bytes()):
-        pytest.skip("a sanitizer has memory of its own")
     wide_rows(shop, 20)
     command = shop.start_held("compare")
     with open(f"/proc/{command.pid}/status") as status:

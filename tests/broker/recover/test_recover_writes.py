@@ -5,6 +5,7 @@ import base64
 import pytest
 from comparing import counts
 from debezium import LOGICAL, MARK
+from full import FULL
 from postgres import Postgres
 from recover import recover
 
@@ -179,14 +180,14 @@ OF_EXTENSIONS = {
 
 
 @pytest.mark.parametrize("decimals", ["double", "string"])
-def test_the_types_that_the_job_creates_are_compared_and_repaired(monkeypatch, name, new_capture, new_copy, full, decimals):
+def test_the_types_that_the_job_creates_are_compared_and_repaired(monkeypatch, name, new_capture, new_copy, decimals):
     """Behind a real Debezium. The copy's database has none of the extensions. Only the full size has PostGIS and pgvector."""
-    types = {**CREATED, **OF_EXTENSIONS} if full else CREATED
-    if full:
+    types = {**CREATED, **OF_EXTENSIONS} if FULL else CREATED
+    if FULL:
         monkeypatch.setenv("ONCESINK_POSTGRES", "postgis")
     with Postgres(**LOGICAL) as server:
         source = server.create(f"{name}-source")
-        source.run("CREATE EXTENSION postgis; CREATE EXTENSION vector;" * full +
+        source.run("CREATE EXTENSION postgis; CREATE EXTENSION vector;" * FULL +
                    "CREATE EXTENSION hstore; CREATE TYPE price AS (a text, b numeric);"
                    "CREATE TABLE t (id int PRIMARY KEY" + "".join(f', "{kind}" {kind}' for kind in types) + "); INSERT INTO t VALUES (2);"
                    + "".join(f"INSERT INTO t VALUES {(i, *(values[i] for values in types.values()))};" for i in range(2)))

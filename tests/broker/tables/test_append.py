@@ -9,7 +9,7 @@ from decimal import Decimal
 
 import pytest
 
-from full import FULL
+from full import SOAK
 from registry import Registry
 from seed import new_seed
 from table_line import Line
@@ -107,7 +107,7 @@ def test_random_records_are_read_back_after_kills(line):
     draw = random.Random(seed)
     places = ["stage-before-commit", "stage-after-commit", "settle-before-commit"]
     places += ["database-after-rows", "database-after-commit"] if line.database else []
-    for run in range(20 if FULL else 4):
+    for run in range(20 if SOAK else 4):
         for partition in 0, 1:
             line.send(*(draw_record(draw, 2 + run) for _ in range(400)), partition=partition)
         line.run("--append", f"-Xbatch.max.records={draw.choice([2, 7, 50, 200])}", code=-signal.SIGKILL,

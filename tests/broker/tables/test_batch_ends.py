@@ -3,7 +3,7 @@
 The same random records go through a job with one record a batch, and through jobs with larger batches. Each job has a
 database of its own. Tables, what triggers have seen, and the refused records must be the same in all.
 
-All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. ONCESINK_FULL=1: 10 longer rounds.
+All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. ONCESINK_SOAK=1: 10 longer rounds.
 """
 
 import json
@@ -12,12 +12,12 @@ import random
 import pytest
 
 from changes import COMMON, TABLES, TIME_MS, Records, Table
-from full import FULL
+from full import FULL, SOAK
 from seed import new_seed
 from service import Service
 
-ROUNDS = 10 if FULL else 1
-RECORDS = 60 if FULL else 30    # of each table
+ROUNDS = 10 if SOAK else 1
+RECORDS = 60 if SOAK else 30    # of each table
 RULES = {"replace": {}, "merge": {"output.table.upsert": "merge"}, "version": {"output.table.version": "a"},
          "first": {"output.table.upsert": "ignore"}, "ignore": {"output.table.deletes": "ignore"},
          "mark": {"output.table.deletes": "mark", "output.table.deleted.column": "__deleted",

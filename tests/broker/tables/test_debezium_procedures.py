@@ -10,6 +10,7 @@ import subprocess
 
 import pytest
 
+import sanitizers
 from copies import GUIDE, differences, guide_connector, guide_reader, guide_settings
 from manual import blocks
 from postgres import postgres_program
@@ -53,7 +54,8 @@ class Shop:
 
     def shell(self, commands, code=0):
         path = f"{pathlib.Path(postgres_program('psql')).parent}:{os.environ['PATH']}"
-        done = subprocess.run(["bash", "-c", self.localized(commands)], cwd=self.job.folder, env={"PATH": path},
+        done = subprocess.run(["bash", "-c", self.localized(commands)], cwd=self.job.folder,
+                              env={"PATH": path, **sanitizers.options()},
                               stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=120, check=False)
         assert done.returncode == code, done.stdout + done.stderr
         return done.stdout

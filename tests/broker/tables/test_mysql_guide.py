@@ -16,6 +16,7 @@ import zlib
 
 import pytest
 
+import sanitizers
 from comparing import counts
 from debezium import MARK, Capture
 from manual import blocks, resembles
@@ -90,7 +91,8 @@ class Shop:
         client = f'mysql() {{ {self.mysql.CLIENT} --no-defaults -P {self.mysql.port} "${{@/#-p/-psecret}}"; }}\n'
         path = f"{pathlib.Path(postgres_program('psql')).parent}:{os.environ['PATH']}"
         done = subprocess.run(["bash", "-c", client + commands], cwd=self.folder, stdin=subprocess.DEVNULL,
-                              env={"PATH": path, "HOME": self.folder}, capture_output=True, text=True, timeout=120)
+                              env={"PATH": path, "HOME": self.folder, **sanitizers.options()},
+                              capture_output=True, text=True, timeout=120)
         assert done.returncode == code, done.stdout + done.stderr
         return done.stdout
 

@@ -3,7 +3,7 @@ model, `compare` must agree, and `repair` must restore the same rows.
 
 The model parses no setting: it draws what becomes of each field, and then writes the settings for that.
 
-All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. ONCESINK_FULL=1: 40 rounds.
+All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. ONCESINK_SOAK=1: 40 rounds.
 """
 
 import contextlib
@@ -15,11 +15,11 @@ import sqlite3
 import pytest
 
 from comparing import quoted
-from full import FULL
+from full import SOAK
 from seed import new_seed
 from service import Service
 
-ROUNDS = 40 if FULL else 4
+ROUNDS = 40 if SOAK else 4
 CHANGES = 15    # of each table, before and after it gets a new field
 LARGE = "__debezium_unavailable_value"
 CASES = ["exact", "lower", "snake"]

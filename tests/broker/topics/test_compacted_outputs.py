@@ -5,7 +5,6 @@ import time
 
 import pytest
 
-from kafka import Kafka
 from recover import recover, run_to_end
 from service import wait_until
 
@@ -14,25 +13,18 @@ KEYS = 7
 COMPACTED = {"cleanup.policy": "compact", "segment.ms": 300, "min.cleanable.dirty.ratio": 0.001}
 
 
-@pytest.fixture(scope="module")
-def tidy():
-    with Kafka(log_cleaner_backoff_ms=200, log_cleaner_enable="true") as running:
-        yield running
-
-
 def text(word):
     return base64.b64encode(str(word).encode()).decode()
 
 
-def die_and_be_compacted(peer, tidy, new_job, policy="compact", **how):
+def die_and_be_compacted(topics, new_job, policy="compact", **how):
     """A batch of which a part was delivered, and then compaction has deleted some of that."""
-    at = peer.at(tidy.bootstrap)
-    job = new_job(at=at, outputs={"out": 1}, configs={"out": {**COMPACTED, "cleanup.policy": policy}},
+    job = new_job(outputs={"out": 1}, configs={"out": {**COMPACTED, "cleanup.policy": policy}},
                   settings={"batch.max.records": 0}, **how)
     now_ms = int(time.time() * 1000)
     for first in range(0, COUNT, 500):
-        at("produce", records=[{"topic": topic, "partition": 0, "key": text(number % KEYS), "value": text(number),
-                                "timestamp": now_ms - 10 * (COUNT - number)}      # by which segments end
+        topics("produce", records=[{"topic": topic, "partition": 0, "key": text(number % KEYS), "value": text(number),
+                                    "timestamp": now_ms - 10 * (COUNT - number)}      # by which segments end
                                for number in range(first, first + 500) for topic in job.inputs])
     # A pass has 50 records with this delay.
     assert job.service.run(delay_us=2000, failpoint=f"deliver-middle:kill@{COUNT // 2 // 50}") == -9
@@ -53,8 +45,8 @@ def there(job):
         job.topics("tally", name=name, close=True)
 
 
-def test_the_last_record_tells_how_far_one_input_partition_is_delivered(peer, tidy, new_job):
-    job = die_and_be_compacted(peer, tidy, new_job, inputs={"in": 1})
+def test_the_last_record_tells_how_far_one_input_partition_is_delivered(topics, new_job):
+    job = die_and_be_compacted(topics, new_job, inputs={"in": 1})
     assert recover("resolve", job.service.file, "--assume", "delivered", "--yes", "--json").json()["nothing"]
     assert job.service.run("--until-end") == 0, job.service.log_tail()
     assert "compacted" not in job.service.log()
@@ -62,8 +54,8 @@ def test_the_last_record_tells_how_far_one_input_partition_is_delivered(peer, ti
 
 
 @pytest.mark.parametrize("assume", ["missing", "delivered"])
-def test_with_several_input_partitions_a_person_decides(peer, tidy, new_job, assume):
-    job = die_and_be_compacted(peer, tidy, new_job, inputs={"a": 1, "b": 1})
+def test_with_several_input_partitions_a_person_decides(topics, new_job, assume):
+    job = die_and_be_compacted(topics, new_job, inputs={"a": 1, "b": 1})
     assert job.service.run("--until-end") == 77
     assert "was compacted since: what was delivered can't be told" in job.service.log()
     before, = job.output_ends().values()
@@ -74,8 +66,8 @@ def test_with_several_input_partitions_a_person_decides(peer, tidy, new_job, ass
     assert after >= 2 * COUNT if assume == "missing" else after == before
 
 
-def test_a_person_also_decides_if_the_log_has_lost_its_beginning_too(peer, tidy, new_job):
-    job = die_and_be_compacted(peer, tidy, new_job, "compact,delete", inputs={"a": 1, "b": 1})
+def test_a_person_also_decides_if_the_log_has_lost_its_beginning_too(topics, new_job):
+    job = die_and_be_compacted(topics, new_job, "compact,delete", inputs={"a": 1, "b": 1})
     output, = job.outputs
     before, = job.output_ends().values()
     job.topics("delete_records", before={output: {0: 1}})
@@ -86,14 +78,13 @@ def test_a_person_also_decides_if_the_log_has_lost_its_beginning_too(peer, tidy,
     assert [*job.output_ends().values()] == [before]
 
 
-def test_gaps_in_a_partition_that_the_batch_does_not_reach_stop_nothing(peer, tidy, new_job):
+def test_gaps_in_a_partition_that_the_batch_does_not_reach_stop_nothing(topics, new_job):
     """Another job leaves the marker of its transaction there."""
-    at = peer.at(tidy.bootstrap)
-    job = new_job(at=at, inputs={"in": 2}, outputs={"out": 2}, configs={"out": COMPACTED})
+    job = new_job(inputs={"in": 2}, outputs={"out": 2}, configs={"out": COMPACTED})
     output, = job.outputs
-    other = new_job(at=at, inputs={"in": 2}, settings={"delivery.mode": "transactional", "output.topic": output})
+    other = new_job(inputs={"in": 2}, settings={"delivery.mode": "transactional", "output.topic": output})
     for partition, writer in enumerate((job, other)):
-        at("feed", topics={topic: [partition] for topic in writer.inputs}, count=10, style="plain")
+        topics("feed", topics={topic: [partition] for topic in writer.inputs}, count=10, style="plain")
     assert job.service.run(failpoint="deliver-last-acked:kill") == -9
     run_to_end(other)
     wait_until(lambda: sum(job.output_ends().values()) == 21)
