@@ -110,23 +110,36 @@ static void a_partition_may_be_removed_again_before_its_fetcher_has_stopped(void
     rd_kafka_topic_partition_list_t *left;
     rd_kafka_conf_t *conf;
     rd_kafka_t *consumer;
+    rd_kafka_topic_t *topic;
+    const struct rd_kafka_metadata *metadata;
+    struct mock *mock;
     pthread_t other;
 
     (void)state;
     need_patches();
+    mock = mock_new(1);
+    mock_topic(mock, "in", 1);
     conf = rd_kafka_conf_new();
+    conf_set(conf, "bootstrap.servers", rd_kafka_mock_cluster_bootstraps(mock->cluster));
     conf_set(conf, "group.id", "test");
     conf_set(conf, "debug", "cgrp");
     rd_kafka_conf_set_log_cb(conf, delay_removals);
     consumer = rd_kafka_new(RD_KAFKA_CONSUMER, conf, NULL, 0);
     assert_non_null(consumer);
+    /* An unknown partition would get a new fetcher each time. */
+    topic = rd_kafka_topic_new(consumer, "in", NULL);
+    assert_int_equal(rd_kafka_metadata(consumer, 0, topic, &metadata, WAIT_MS_MAX), 0);
+    rd_kafka_metadata_destroy(metadata);
+
     assert_int_equal(pthread_create(&other, NULL, assign_and_remove, consumer), 0);
     assign_and_remove(consumer);
     assert_int_equal(pthread_join(other, NULL), 0);
     assert_int_equal(rd_kafka_assignment(consumer, &left), 0);
     assert_int_equal(left->cnt, 0);
     rd_kafka_topic_partition_list_destroy(left);
+    rd_kafka_topic_destroy(topic);
     rd_kafka_destroy(consumer); /* waits until each stop is answered */
+    mock_free(mock);
 }
 
 /* Every host is 127.0.0.1, at the port in `port`. A call without a host frees the result. */
