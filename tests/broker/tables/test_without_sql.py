@@ -3,6 +3,9 @@
 import pytest
 
 from callgrind import functions_of_a_batch, with_callers
+from service import PRESET
+
+pytestmark = pytest.mark.skipif(PRESET in ("asan", "tsan"), reason="Valgrind can't run a program that has a sanitizer")
 
 TABLES = {"output.table": "t", "output.table.key": "key", "output.create.tables": "true"}
 
