@@ -1,5 +1,6 @@
 """oncesink-recover compare and repair --watch, while pgbench changes a source behind a real Debezium.
 
+5,000 accounts, 2 runs of compare, and 2 kills each of the job and of repair. ONCESINK_SOAK=1: 100,000, 20 and 20.
 ONCESINK_SEED=N draws the same changes and moments again.
 
 The last test pauses the connector, and has partitions and tables without a key. After FIRST_ROUNDS random rounds
@@ -21,7 +22,7 @@ import pytest
 from copies import EQUAL_S_MAX, await_equal, guide_connector, guide_reader, whole_database
 from debezium import Capture, Connect
 from drifting import CHANGES, DELETES, KEYS, ROOTS, Tables
-from full import campaign_s
+from full import SOAK, campaign_s
 from kafka import die_with_parent
 from manual import blocks
 from pgbench import initialize, load
@@ -33,7 +34,7 @@ from shared_sql import Crew, holders
 from sql_case import decoded
 from verdicts import RUN_S_MAX, Rows, compare
 
-ACCOUNTS, RUNS, KILLS = 100_000, 20, 20
+ACCOUNTS, RUNS, KILLS = (100_000, 20, 20) if SOAK else (5000, 2, 2)
 BUSY = ACCOUNTS - 1000      # the load leaves the accounts above this one alone
 PARTITIONS = 3
 COMPARE_WAIT_S = 2
