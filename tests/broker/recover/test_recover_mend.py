@@ -256,14 +256,15 @@ def test_a_backup_of_a_running_ledger_is_whole_and_a_way_back(new_job):
         time.sleep(0.2)
     assert "there already" in refused("backup", job.service.ledger, backups[0], code=64)
     feeding.result()
-    job.await_relayed(2300)
+    job.feed(100, first=2300)       # so that each backup is outdated, however late it was made
+    job.await_relayed(2400)
     job.service.stop()
     put_away(job.service)
     shutil.copy2(backups[2], job.service.ledger)
-    job.feed(100, first=2300)
+    job.feed(100, first=2400)
     refuse_to_run(job, "oncesink-recover reconcile")
     do("reconcile", job.service.ledger, job.service.file)
-    finish(job, 2400)
+    finish(job, 2500)
 
 
 TRANSACTIONAL = {"delivery.mode": "transactional"}
