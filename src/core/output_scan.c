@@ -129,6 +129,11 @@ static bool tell_doubles(struct output_scan *scan, struct err *err)
     for (size_t i = 0; ok && i < scan->count; i++) {
         const struct output_span *span = &scan->spans[i];
         struct output_doubles *doubles = &scan->doubles[i];
+        const struct ledger_doubles found = {
+            .topic = span->topic,
+            .partition = span->partition,
+            .records = doubles->count,
+            .batch = active->phase == PHASE_IDLE ? 0 : active->plan.number};
         char text[TOPIC_NAME_MAX + 160];
 
         if (doubles->count == 0) {
@@ -141,9 +146,7 @@ static bool tell_doubles(struct output_scan *scan, struct err *err)
         log_warning("%s: a request arrived too late, or somebody copied them back; noted as an "
                     "event, nothing else to do",
                     text);
-        ok = ledger_doubled(runtime->ledger, doubles->count,
-                            active->phase == PHASE_IDLE ? 0 : active->plan.number,
-                            clock_wall_ms(&runtime->clock), text, err);
+        ok = ledger_doubled(runtime->ledger, &found, clock_wall_ms(&runtime->clock), text, err);
         *doubles = (struct output_doubles){0};
     }
     return ok;

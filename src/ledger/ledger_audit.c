@@ -30,27 +30,24 @@ static bool audit_take_batch(struct ledger *ledger, sqlite3_stmt *row, struct au
 /* oncesink-recover forget can settle a batch without counting what it had delivered: it leaves no
  * records there, and a jump. A jump of `skip` is no such sign.
  *
- * Only the event of accept-loss tells which batches a database has lost. It is never pruned. The
- * job has read void batches again, so their rows aren't missing. */
+ * The job has read void batches again, so their rows aren't missing. */
 bool ledger_audit_load(struct ledger *ledger, int64_t from, int64_t to, struct audit *audit,
                        struct err *err)
 {
     sqlite3_stmt *row = ledger_rows(
         ledger, err,
-        "WITH lost AS MATERIALIZED (SELECT substr(text, instr(text, ?3) + length(?3)) AS span "
-        "FROM oncesink_event WHERE kind = 'operator' AND text GLOB 'The database *' || ?3 || '*') "
         "SELECT batch, outputs, provenance <> 'headers' OR "
         "(records = 0 AND EXISTS (SELECT 1 FROM oncesink_jump j WHERE j.batch = b.batch "
         "AND NOT (rewound AND to_offset > from_offset))), "
         "CASE WHEN records = planned AND sql_ms IS NULL THEN "
         "(SELECT sum((until_offset - from_offset) * (until_offset - from_offset - 1) / 2) "
         "FROM oncesink_batch_range r WHERE r.batch = b.batch) ELSE -1 END, "
-        "EXISTS (SELECT 1 FROM lost WHERE b.batch BETWEEN CAST(span AS INTEGER) "
-        "AND CAST(substr(span, instr(span, ' to ') + 4) AS INTEGER)) AND NOT EXISTS (SELECT 1 "
+        "EXISTS (SELECT 1 FROM oncesink_lost_batches WHERE b.batch > after_batch "
+        "AND b.batch <= until_batch) AND NOT EXISTS (SELECT 1 "
         "FROM oncesink_void_batches WHERE b.batch > after_batch AND b.batch <= until_batch) "
         "FROM oncesink_batch b JOIN oncesink_pipeline USING (pipeline) "
         "WHERE state = 'settled' AND batch BETWEEN ?1 AND ?2 ORDER BY batch",
-        from, to, " lacks the rows of the batches ");
+        from, to);
     bool ok = true;
 
     while (ledger_next(ledger, row, &ok, err)) {

@@ -32,6 +32,15 @@ bool ledger_database_put(struct ledger *ledger, const struct rows_written *found
                       found->batch, found->stamp);
 }
 
+bool ledger_database_accept_loss(struct ledger *ledger, const struct rows_written *found,
+                                 struct err *err)
+{
+    return ledger_run(ledger, err,
+                      "INSERT INTO oncesink_lost_batches SELECT ?, batch FROM oncesink_database",
+                      found->batch) &&
+           ledger_database_put(ledger, found, err);
+}
+
 bool ledger_database_repeats(struct ledger *ledger, struct ledger_repeats *repeats_out,
                              struct err *err)
 {

@@ -15,6 +15,10 @@ MUST_CHECK bool ledger_database_load(struct ledger *ledger, struct rows_written 
 MUST_CHECK bool ledger_database_put(struct ledger *ledger, const struct rows_written *found,
                                     struct err *err);
 
+/* [txn] The same, without the rows of the later batches. */
+MUST_CHECK bool ledger_database_accept_loss(struct ledger *ledger, const struct rows_written *found,
+                                            struct err *err);
+
 /* What has become of records that were set aside, as the job's row in the database tells it (D5,
  * the state beside the offsets). */
 struct ledger_repeats {

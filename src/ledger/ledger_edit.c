@@ -213,17 +213,6 @@ bool ledger_batch_began(struct ledger *ledger, int64_t batch, const struct ledge
 
 /* ---- records and outputs ---- */
 
-/* core/output_scan.c and oncesink-recover begin their events of an output partition like this. */
-bool ledger_output_may_be_unordered(struct ledger *ledger, const char *topic, int32_t partition,
-                                    bool *disturbed_out, struct err *err)
-{
-    return ledger_ask_if(ledger, disturbed_out, err,
-                         "SELECT 1 FROM oncesink_event WHERE kind IN ('double', 'operator') AND "
-                         "(instr(text, printf('''%s''[%d]: ', ?1, ?2)) = 1 OR "
-                         "instr(text, printf('%s[%d] ', ?1, ?2)) = 1) LIMIT 1",
-                         topic, partition);
-}
-
 bool ledger_is_set_aside(struct ledger *ledger, const char *topic, int32_t partition,
                          int64_t offset, bool *aside_out, struct err *err)
 {

@@ -68,12 +68,6 @@ MUST_CHECK bool ledger_input_put_began(struct ledger *ledger, const char *topic,
 MUST_CHECK bool ledger_sent_again_after(struct ledger *ledger, const char *topic, int32_t partition,
                                         int64_t offset, int64_t *batch_out, struct err *err);
 
-/* *disturbed_out: an event tells that records of this output partition were lost, sent again, or
- * are there twice. So older ones may stand behind newer ones. */
-MUST_CHECK bool ledger_output_may_be_unordered(struct ledger *ledger, const char *topic,
-                                               int32_t partition, bool *disturbed_out,
-                                               struct err *err);
-
 /* [txn] A person has given the record up: if the job would stop because of it, the record is set
  * aside. Of `record`, topic, partition and offset count. */
 MUST_CHECK bool ledger_skip_put(struct ledger *ledger, const struct ledger_record *record,

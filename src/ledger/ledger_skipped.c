@@ -1,38 +1,41 @@
 /* A skipped range is a row of oncesink_jump that leads forwards and has `rewound` set. Other jumps
- * forwards pass records that are lost, or that another process has delivered. An event has the
- * reason. Neither is ever pruned. */
+ * forwards pass records that are lost, or that another process has delivered. Jumps are never
+ * pruned. */
 #include "ledger/ledger_skipped.h"
 
 #include "base/mem.h"
+#include "base/text.h"
 #include "ledger/ledger_edit.h"
 #include "ledger/ledger_internal.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-/* How a jump's event begins. Ledgers have these words, so they must stay. */
-#define EVENT_SQL                                                                                  \
-    "printf('skipped %s[%d] offsets %d to %d: ', topic, partition, from_offset, to_offset - 1)"
 
 bool ledger_skipped_put(struct ledger *ledger, const struct ledger_input *input, const char *reason,
                         int64_t wall_ms, struct err *err)
 {
-    static const char LAST_SQL[] =
-        "SELECT " EVENT_SQL " FROM oncesink_jump ORDER BY jump DESC LIMIT 1";
-    char *head = NULL;
-    bool ok = ledger_rewind(ledger, input, err) &&
-              ledger_take_text(ledger, ledger_rows(ledger, err, LAST_SQL), &head, err) &&
-              ledger_event(ledger, EVENT_OPERATOR, 0, wall_ms, err, "%s%s", head, reason);
+    char text[ERR_TEXT_MAX];
+    int64_t from = 0;
 
-    free(head);
-    return ok;
+    snprintf(text, sizeof(text), "%s", reason);
+    text_clean(text, sizeof(text));
+    return ledger_rewind(ledger, input, err) &&
+           ledger_run(ledger, err,
+                      "UPDATE oncesink_jump SET reason = ? "
+                      "WHERE jump = (SELECT max(jump) FROM oncesink_jump)",
+                      text) &&
+           ledger_ask(ledger, &from, err,
+                      "SELECT from_offset FROM oncesink_jump ORDER BY jump DESC LIMIT 1") &&
+           ledger_event(ledger, EVENT_OPERATOR, 0, wall_ms, err,
+                        "skipped %s[%d] offsets %" PRId64 " to %" PRId64 ": %s", input->topic,
+                        (int)input->partition, from, input->next_offset - 1, text);
 }
 
 static const char LOAD_SQL[] =
-    "SELECT topic, partition, from_offset, until, batch, "
-    "ifnull((SELECT substr(text, length(head) + 1) FROM oncesink_event "
-    "WHERE kind = 'operator' AND instr(text, head) = 1 ORDER BY event DESC LIMIT 1), '') "
-    "FROM (SELECT *, " EVENT_SQL " AS head, min(to_offset, ifnull("
+    "SELECT topic, partition, from_offset, until, batch, reason "
+    "FROM (SELECT *, min(to_offset, ifnull("
     "(SELECT min(iif(back.rewound, back.to_offset, 0)) FROM oncesink_jump back "
     "WHERE back.jump > j.jump AND back.topic = j.topic AND back.partition = j.partition "
     "AND back.to_offset < back.from_offset), to_offset)) AS until "

@@ -429,31 +429,22 @@ static void what_is_rewound_is_still_the_same_topic(void **state)
     ledger_close(ledger);
 }
 
-static void assert_disturbed(struct ledger *ledger, const char *topic, int32_t partition,
-                             bool wanted)
+static void only_an_output_with_duplicates_may_be_unordered(void **state)
 {
-    struct err err = {0};
-    bool disturbed = !wanted;
-
-    must(ledger_output_may_be_unordered(ledger, topic, partition, &disturbed, &err));
-    assert_true(disturbed == wanted);
-}
-
-static void events_tell_which_output_may_be_out_of_order(void **state)
-{
+    const struct ledger_doubles doubles = {.topic = "out", .partition = 1, .records = 3};
     struct ledger *ledger = live();
+    struct ledger_outputs outputs;
     struct err err = {0};
 
     (void)state;
-    must(ledger_doubled(ledger, 3, 0, 0, "'out'[1]: 3 records are there twice", &err));
-    must(ledger_event(ledger, EVENT_OPERATOR, 0, 0, &err, "lost[12] has lost its records"));
-    must(ledger_event(ledger, EVENT_REFUSAL, 0, 0, &err, "lost[2] has lost its records"));
-    assert_disturbed(ledger, "out", 1, true);
-    assert_disturbed(ledger, "out", 0, false);
-    assert_disturbed(ledger, "t", 1, false);
-    assert_disturbed(ledger, "lost", 12, true);
-    assert_disturbed(ledger, "lost", 1, false);
-    assert_disturbed(ledger, "lost", 2, false);
+    tell(&place, "REPLACE INTO oncesink_output (topic, partition, next_offset, refreshed_wall_ms) "
+                 "VALUES ('out', 0, 5, 0), ('out', 1, 5, 0)");
+    must(ledger_doubled(ledger, &doubles, 0, "any words", &err));
+    must(ledger_event(ledger, EVENT_OPERATOR, 0, 0, &err, "out[0] is only named"));
+    must(ledger_outputs_load(ledger, &outputs, &err));
+    assert_false(outputs.items[ledger_outputs_find(&outputs, "out", 0)].may_be_unordered);
+    assert_true(outputs.items[ledger_outputs_find(&outputs, "out", 1)].may_be_unordered);
+    ledger_outputs_deinit(&outputs);
     ledger_close(ledger);
 }
 
@@ -482,8 +473,8 @@ int main(void)
                                         place_teardown),
         cmocka_unit_test_setup_teardown(what_is_rewound_is_still_the_same_topic, place_setup,
                                         place_teardown),
-        cmocka_unit_test_setup_teardown(events_tell_which_output_may_be_out_of_order, place_setup,
-                                        place_teardown),
+        cmocka_unit_test_setup_teardown(only_an_output_with_duplicates_may_be_unordered,
+                                        place_setup, place_teardown),
         cmocka_unit_test_setup_teardown(a_backup_that_fails_leaves_nothing, place_setup,
                                         place_teardown),
     };

@@ -116,7 +116,6 @@ static bool find_inputs(struct survey *survey, struct err *err)
 
 /* ---- the database ---- */
 
-/* ledger_audit_load reads these words in the event, also in ledgers of earlier releases. */
 static bool find_batches(struct survey *survey, struct err *err)
 {
     const struct database_progress *database = &survey->database;
@@ -142,7 +141,7 @@ static bool put_losses(const struct survey *survey, const struct losses *of_outp
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     bool ok = ledger_begin(survey->ledger, err) && losses_accept(survey, of_outputs, err) &&
               (survey->database.verdict != ROWS_BEHIND ||
-               ledger_database_put(survey->ledger, &survey->database.found.written, err));
+               ledger_database_accept_loss(survey->ledger, &survey->database.found.written, err));
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
         const struct survey_partition *partition = &inputs->items[i];

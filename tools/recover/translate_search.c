@@ -87,9 +87,8 @@ static bool ask_outputs(const struct translating *it, struct err *err)
             copy->log[OFFSET_LOG_END] = copy->log[OFFSET_LOG_START];
         }
         ok = ledger_sent_again_after(it->survey->ledger, input->topic, input->partition,
-                                     pair->offset, &again, err) &&
-             ledger_output_may_be_unordered(it->survey->ledger, copy->topic, copy->partition,
-                                            &pair->may_be_unordered, err);
+                                     pair->offset, &again, err);
+        pair->may_be_unordered = copy->output != NULL && copy->output->may_be_unordered;
         if (ok) {
             translation_init(&pair->translation, pair->offset, again, copy->log[OFFSET_LOG_START],
                              copy->log[OFFSET_LOG_END]);
