@@ -378,7 +378,9 @@ static error_t parse_more(int key, char *text, struct argp_state *state)
         return 0;
     case KEY_TO_TIME:
         if (!config_time_rfc3339(text, &line->to_time_ms)) {
-            argp_error(state, "'%s' isn't a time as 2026-01-31T12:00:00Z", text);
+            char example[CONFIG_TIME_SIZE];
+
+            argp_error(state, "'%s' isn't a time as %s", text, config_time_example(text, example));
         }
         line->to_time = text;
         return 0;
