@@ -122,8 +122,25 @@ static void print_commands(const struct commands *commands, FILE *out)
 {
     fprintf(out, "Commands:\n");
     for (size_t i = 0; i < commands->count; i++) {
+        if (commands->list[i].task != NULL) {
+            fprintf(out, " %s:\n", commands->list[i].task);
+        }
         fprintf(out, "  %-11s %s\n", commands->list[i].name, commands->list[i].summary);
     }
+}
+
+/* A line for each task, so that many commands fit a screen. */
+static void print_tasks(const struct commands *commands)
+{
+    fputs("Commands:", stdout);
+    for (size_t i = 0; i < commands->count; i++) {
+        if (commands->list[i].task != NULL) {
+            printf("\n  %-34s %s", commands->list[i].task, commands->list[i].name);
+        } else {
+            printf(", %s", commands->list[i].name);
+        }
+    }
+    putchar('\n');
 }
 
 static char *list_commands(int key, const char *text, void *input)
@@ -169,8 +186,12 @@ int commands_run(const struct commands *commands, int argc, char **argv)
     refuse_mistyped(commands->program, NULL, argc < 2 ? argc : 2, argv);
     argp_parse(&argp, argc, argv, ARGP_IN_ORDER, NULL, &choice);
     if (choice.command == NULL) {
-        fputs(commands->examples, stdout); /* a screen has no line left for their heading */
-        print_commands(commands, stdout);
+        fputs(commands->examples, stdout);
+        if (commands->list[0].task != NULL) {
+            print_tasks(commands);
+        } else {
+            print_commands(commands, stdout);
+        }
         printf("More: %s help COMMAND, man %s\n", commands->program, commands->program);
         return 0;
     }

@@ -9,6 +9,7 @@ struct command {
     const char *name;
     const char *summary;
     int (*run)(int argc, char **argv); /* argv[0] is the command's name; returns the exit code */
+    const char *task; /* heads it and the following commands in the help; NULL = the same task */
 };
 
 struct commands {

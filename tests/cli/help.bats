@@ -37,7 +37,7 @@ wrong_lines() { grep -oP ': job.conf:\K\d+' <<<"$output" | xargs; }
 
 @test "each command has -h, and help COMMAND is its --help" {
     for program in oncesink-recover oncesink-simulate; do
-        commands=$($program -h | sed '1,/^Commands:/d' | grep -oP '^  \K\S+')
+        commands=$($program --help | sed '1,/^Commands:/d' | grep -oP '^  \K\S+')
         for command in $commands; do
             $program "$command" -h >short
             fits_a_screen short
