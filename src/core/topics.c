@@ -214,9 +214,7 @@ bool topics_wait(struct topics *topics, struct err *err)
             return false;
         }
         if (topics_pause_missing(topics, is_start, &missing)) {
-            if (topics->config->create_topics) {
-                create_partitions(topics);
-            }
+            create_partitions(topics);
             return true;
         }
         if (missing.kind != ERR_DECISION || missing.cause != 0) {

@@ -287,6 +287,24 @@ static bool create_is_outgrown(const struct topics *topics, const struct topic_i
            create_origin(topics->config, &topics->metadata, output->topic).input == input;
 }
 
+static bool create_may_grow(const struct config *config, const struct topic_info *input,
+                            const struct topic_info *output, struct err *err)
+{
+    char *command;
+
+    if (config->create_topics) {
+        return true;
+    }
+    command = config_tools_partitions(config, SIDE_OUTPUTS, output->topic, output->partitions,
+                                      input->partitions);
+    err_set(err, ERR_DECISION, 0,
+            "input '%s' has %" PRId32 " partitions now, and its output '%s' only %" PRId32
+            ". Add the others (%s), or let output.create.topics=true do that",
+            input->topic, input->partitions, output->topic, output->partitions, command);
+    free(command);
+    return false;
+}
+
 void create_partitions(struct topics *topics)
 {
     const struct config *config = topics->config;
@@ -305,7 +323,8 @@ void create_partitions(struct topics *topics)
         bool ok = true;
 
         if (create_is_outgrown(topics, from, to)) {
-            ok = create_topic_partitions(topics->runtime->admin[SIDE_OUTPUTS], name,
+            ok = create_may_grow(config, from, to, &err) &&
+                 create_topic_partitions(topics->runtime->admin[SIDE_OUTPUTS], name,
                                          from->partitions, &patience, &err) &&
                  create_await(topics, name, from->partitions, &err);
         }

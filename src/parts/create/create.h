@@ -18,7 +18,7 @@ MUST_CHECK bool create_missing(struct topics *topics, struct err *err);
 
 /* Inputs have got partitions that the job hasn't read yet: their outputs get as many, so that each
  * record keeps its partition. For outputs of one input alone, with output.partitioner=same. Warns
- * of one that can't grow. */
+ * of one that can't grow, or may not without output.create.topics. */
 void create_partitions(struct topics *topics);
 
 /* ERR_DECISION: the output that the input's records go to isn't there, or with
