@@ -209,6 +209,7 @@ bool plan_prepare(struct planner *planner, const struct rate_estimate *estimate,
 {
     int64_t started_ms = clock_now_ms(&planner->runtime->clock);
     int64_t asked_us = clock_monotonic_us();
+    bool was_idle = planner->found_nothing;
     int64_t answered_us;
 
     if (plan_has_caps(planner->runtime->config) && !rates_allow(planner, started_ms)) {
@@ -225,6 +226,9 @@ bool plan_prepare(struct planner *planner, const struct rate_estimate *estimate,
     }
     /* With nothing to read, the ids that topics_refresh asks for now and then are enough. */
     planner->found_nothing = plan_ends_reached(planner);
+    if (was_idle && !planner->found_nothing) {
+        topics_inputs_ask_ids_after_idle(planner->topics, started_ms);
+    }
     if (!planner->found_nothing && (!topics_inputs_recheck_ids(planner->topics, err) ||
                                     !topics_outputs_check_ids(planner->topics, err))) {
         return false;

@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "config/config_inputs.h"
 #include "core/keeper.h"
-#include "kafka/list_offsets.h"
+#include "kafka/first_records.h"
 #include "kafka/start_group.h"
 #include "parts/clusters/clusters.h"
 #include "parts/patterns/patterns.h"
@@ -21,8 +21,9 @@
 #include <string.h>
 
 enum {
-    IDS_AGE_MS = 200,  /* a plan doesn't ask for the topic ids again sooner than this */
-    IDS_OLD_MS = 1000, /* and asks again before it relies on older ones */
+    IDS_AGE_MS = 200,  /* a plan doesn't ask for the topic ids again sooner than this, */
+    IDS_IDLE_MS = 100, /* unless no record has come for so long */
+    IDS_OLD_MS = 1000, /* it asks again before it relies on older ones */
 };
 
 const struct ledger_input *topics_inputs_find(const struct topics *topics, const char *topic,
@@ -149,9 +150,16 @@ static void inputs_warn_of_group(const struct topics *topics, const struct new_i
 static bool inputs_begin(struct topics *topics, struct new_inputs *added, enum offset_kind from,
                          struct err *err)
 {
-    if (!runtime_list_offsets(topics->runtime, SIDE_INPUTS, from, added->items, added->count,
-                              err) ||
-        !runtime_transaction(topics->runtime, inputs_put_new, added, err) ||
+    const struct patience patience = loop_patience(&topics->runtime->loop, -1);
+    const struct time_search search = {.config = topics->runtime->config,
+                                       .admin = topics->runtime->admin[SIDE_INPUTS],
+                                       .topics = &topics->metadata};
+    bool is_found =
+        from == OFFSET_AT_TIME
+            ? first_records_find_time(&search, added->items, added->count, &patience, err)
+            : list_offsets_get(search.admin, from, added->items, added->count, &patience, err);
+
+    if (!is_found || !runtime_transaction(topics->runtime, inputs_put_new, added, err) ||
         !failpoint("first-input-after-commit", err)) {
         return false;
     }
@@ -322,7 +330,7 @@ bool topics_inputs_learn_ids(struct topics *topics, struct err *err)
     return true;
 }
 
-void topics_inputs_ask_ids(struct topics *topics)
+static void inputs_ask_ids_older(struct topics *topics, int64_t age_ms)
 {
     int64_t now = clock_now_ms(&topics->runtime->clock);
     bool known = false; /* where ids were never told, nothing waits for them */
@@ -330,9 +338,26 @@ void topics_inputs_ask_ids(struct topics *topics)
     for (size_t i = 0; i < topics->inputs.count && !known; i++) {
         known = topics->inputs.items[i].topic_id[0] != '\0';
     }
-    if (known && now - topics->asked_ms >= IDS_AGE_MS && topic_sides_step(&topics->metadata, 0)) {
+    if (known && now - topics->asked_ms >= age_ms && topic_sides_step(&topics->metadata, 0)) {
         topics->asked_ms = now;
         topic_sides_ask_ids(&topics->metadata);
+    }
+}
+
+void topics_inputs_ask_ids(struct topics *topics)
+{
+    inputs_ask_ids_older(topics, IDS_AGE_MS);
+}
+
+void topics_inputs_ask_ids_after_idle(struct topics *topics, int64_t since_ms)
+{
+    int64_t now_ms = clock_now_ms(&topics->runtime->clock);
+
+    /* End offsets that took long may have been asked for again, since the topic was missing. */
+    if ((topics->asked_ms < since_ms || now_ms - since_ms >= IDS_IDLE_MS) &&
+        now_ms - topics->runtime->identity->last_ms >= IDS_IDLE_MS) {
+        topic_sides_step(&topics->metadata, METADATA_WAIT_MS); /* an older request */
+        inputs_ask_ids_older(topics, 0);
     }
 }
 

@@ -13,6 +13,7 @@
 #include "base/err.h"
 #include "config/config.h"
 #include "kafka/list_offsets.h"
+#include "kafka/topic_sides.h"
 #include "protocol/provenance.h"
 
 /* Partitions in one question. Each may bring a whole record batch, so this bounds the traffic. */
@@ -57,12 +58,23 @@ size_t first_records_wait(struct first_records *records, int timeout_ms);
 /* Ends the question, also one that isn't answered. */
 void first_records_end(struct first_records *records);
 
-/* `items` have the answers to OFFSET_AT_TIME. The broker's search also finds transaction markers,
- * which have the time of their commit, and records that a mirror has written are older. So this
- * reads on, and moves each offset to the first record of that time or later, or to the log's end.
- * The patience begins anew while records come. ERR_TEMPORARY: a partition can't be read. */
-MUST_CHECK bool first_records_pass_older(const struct config *config, struct listed_offset *items,
-                                         size_t count, const struct patience *patience,
-                                         struct err *err);
+struct time_search {
+    const struct config *config;
+    rd_kafka_t *admin;                /* of the inputs' cluster */
+    const struct topic_sides *topics; /* tell which inputs are compacted */
+    /* The broker's search also finds transaction markers, which have the time of their commit. Then
+     * records that a mirror has written are older. This reads on, past such records. */
+    bool passes_older;
+};
+
+/* Sets each item's offset to its first record of time_ms or later, or to the log's end.
+ *
+ * A broker finds no record if compaction has emptied the last batch of the segment that it
+ * searches. Timestamps needn't rise, so such a partition is read, from the offset that the item has
+ * at the call. The patience begins anew while records come. ERR_TEMPORARY: a partition can't be
+ * read. */
+MUST_CHECK bool first_records_find_time(const struct time_search *search,
+                                        struct listed_offset *items, size_t count,
+                                        const struct patience *patience, struct err *err);
 
 #endif

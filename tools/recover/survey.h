@@ -63,7 +63,7 @@ struct survey {
     struct strlist errors;       /* those of them that are error topics */
     const char *also;            /* an output to ask about, too; NULL = none */
     int64_t time_ms;             /* for OFFSET_AT_TIME */
-    bool passes_older;           /* … with first_records_pass_older */
+    bool passes_older;           /* … as in struct time_search */
     bool takes_others;           /* the command is for a job that is on other clusters now */
 
     struct ledger *ledger; /* NULL = not opened */

@@ -27,6 +27,10 @@ bool survey_ask_log(struct survey *survey, enum side side, enum offset_kind kind
 {
     struct survey_side *partitions = &survey->partitions[side];
     struct listed_offset *items = mem_array(partitions->count, sizeof(*items));
+    const struct time_search search = {.config = survey->config,
+                                       .admin = survey->admin[side],
+                                       .topics = &survey->metadata,
+                                       .passes_older = survey->passes_older};
     size_t count = 0;
     bool ok;
 
@@ -37,10 +41,9 @@ bool survey_ask_log(struct survey *survey, enum side side, enum offset_kind kind
                                                     .time_ms = survey->time_ms};
         }
     }
-    ok = list_offsets_get(survey->admin[side], kind, items, count, &survey->patience, err);
-    if (ok && kind == OFFSET_AT_TIME && survey->passes_older) {
-        ok = first_records_pass_older(survey->config, items, count, &survey->patience, err);
-    }
+    ok = kind == OFFSET_AT_TIME
+             ? first_records_find_time(&search, items, count, &survey->patience, err)
+             : list_offsets_get(survey->admin[side], kind, items, count, &survey->patience, err);
     for (size_t i = partitions->count; ok && i-- > 0;) {
         if (partitions->items[i].is_there) {
             partitions->items[i].log[kind] = items[--count].offset;

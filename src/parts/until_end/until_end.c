@@ -78,6 +78,10 @@ static bool until_end_ask(struct planner *planner, int64_t end_time_ms, struct e
 {
     struct runtime *runtime = planner->runtime;
     const struct patience patience = loop_patience(&runtime->loop, RECORDS_WAIT_MS);
+    const struct time_search search = {.config = runtime->config,
+                                       .admin = runtime->admin[SIDE_INPUTS],
+                                       .topics = &planner->topics->metadata,
+                                       .passes_older = true};
     const size_t count = end_time_ms < 0 ? 0 : planner->goal_count;
     struct listed_offset *at_time = mem_array(count, sizeof(*at_time));
     bool ok;
@@ -89,10 +93,11 @@ static bool until_end_ask(struct planner *planner, int64_t end_time_ms, struct e
     for (size_t i = 0; i < count; i++) {
         at_time[i] = planner->goals[i];
         at_time[i].time_ms = end_time_ms;
+        at_time[i].offset =
+            topics_inputs_find(planner->topics, at_time[i].topic, at_time[i].partition)
+                ->next_offset;
     }
-    ok = (count == 0 ||
-          (runtime_list_offsets(runtime, SIDE_INPUTS, OFFSET_AT_TIME, at_time, count, err) &&
-           first_records_pass_older(runtime->config, at_time, count, &patience, err))) &&
+    ok = (count == 0 || first_records_find_time(&search, at_time, count, &patience, err)) &&
          runtime_list_offsets(runtime, SIDE_INPUTS, plan_ends_kind(planner), planner->goals,
                               planner->goal_count, err);
     if (ok && count > 0) {
