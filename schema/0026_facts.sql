@@ -35,3 +35,15 @@ UPDATE oncesink_event SET warning = substr(text, 1, instr(text, ': ') - 1)
 WHERE kind = 'topic' AND substr(text, 1, instr(text, ': ') - 1) IN (
     'drift', 'erased-value', 'unknown-old-key', 'zero-key', 'update-without-row', 'repeated-key-change', 'repeated-events',
     'expired-retry', 'unknown-envelope', 'wrong-key', 'narrow-column', 'guessed-type', 'ambiguous-value', 'name-clash');
+
+-- 1 = the topic was created again without this partition. The row stays, since batches refer to it.
+ALTER TABLE oncesink_input ADD COLUMN is_retired INTEGER NOT NULL DEFAULT 0 CHECK (is_retired IN (0, 1));
+DROP VIEW oncesink_lag;
+CREATE VIEW oncesink_lag AS
+SELECT topic, partition, next_offset, end_offset,
+       max(end_offset - next_offset, 0) AS lag,
+       strftime('%Y-%m-%dT%H:%M:%fZ', end_ms / 1000.0, 'unixepoch') AS seen,
+       records
+FROM oncesink_input
+WHERE NOT is_retired
+ORDER BY topic, partition;

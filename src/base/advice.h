@@ -30,6 +30,14 @@ void advice_set_ledger(const char *path);
  * in its place that no shell runs. Any thread. */
 struct advice advice_command(const char *format, ...) __attribute__((format(printf, 1, 2)));
 
+/* The end of a message about a batch in doubt of which nothing tells, and its two values. */
+#define ADVICE_RESOLVE                                                                             \
+    "To send it again, which may duplicate records: %s; to take it for delivered, which may lose " \
+    "them: %s"
+#define ADVICE_RESOLVE_COMMANDS                                                                    \
+    advice_command("resolve --assume missing").text,                                               \
+        advice_command("resolve --assume delivered").text
+
 /* For commands of other programs: the path from the root on, quoted. The caller frees it. */
 char *advice_path(const char *path);
 

@@ -255,6 +255,7 @@ void check_ledger(struct check *check)
     bool is_told = find_mark(check, &mark, &foreign, &err);
     bool has_run_alone = is_told && mark.batch >= 0 && !verdict_mark_says_nothing(&mark) &&
                          !check->config->group_share;
+    bool has_tables = ownership_has_tables(check->config, NULL);
 
     if (!is_told) {
         check_say(check, "group", check->config->group_id, "can't be read");
@@ -278,9 +279,8 @@ void check_ledger(struct check *check)
                         "the job has run with another ledger: %suse that ledger (ledger.path), or, "
                         "if it is lost, %s%s",
                         advice_wrong_folder(check->config->ledger_path).text,
-                        ownership_has_tables(check->config) ? "start over, with empty tables: "
-                                                            : "",
-                        ownership_command(check->config).text);
+                        has_tables ? "start over, with empty tables: " : "",
+                        ownership_command(has_tables).text);
         }
         return;
     }
@@ -293,7 +293,8 @@ void check_ledger(struct check *check)
               ledger_identity(ledger)->settled);
     if (has_run_alone && strcmp(mark.uuid, ledger_identity(ledger)->uuid) != 0) {
         check_fault(check, "the group's offsets are of another ledger (%s): %s %s", mark.uuid,
-                    ownership_use_that(check->config).text, ownership_command(check->config).text);
+                    ownership_use_that(check->config, has_tables).text,
+                    ownership_command(has_tables).text);
     }
     check_folder(check, false);
     if (!ledger_check_job(ledger, check->config->job_name, &err) ||

@@ -262,9 +262,8 @@ bool recovery_ask_outputs(struct recovery *recovery, struct err *err)
             err, ERR_DECISION, 0,
             "batch %" PRId64
             " is in doubt, group '%s' carries no mark, and the outputs hold no record that says it "
-            "is of this job: whether the batch is there can't be told. To decide it: %s",
-            active->plan.number, recovery->runtime->config->group_id,
-            advice_command("resolve --assume delivered|missing").text);
+            "is of this job: whether the batch is there can't be told. " ADVICE_RESOLVE,
+            active->plan.number, recovery->runtime->config->group_id, ADVICE_RESOLVE_COMMANDS);
     }
     if (ok) {
         after_look(&scan, false);

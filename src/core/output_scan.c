@@ -67,17 +67,18 @@ static bool refuse(const struct recovery *recovery, enum found found,
                    int64_t offset, struct err *err)
 {
     const struct config *config = recovery->runtime->config;
+    const bool has_tables = ownership_has_tables(config, recovery->pipeline);
     char where[TOPIC_NAME_MAX + 64];
 
     snprintf(where, sizeof(where), "'%s'[%d] offset %" PRId64, span->topic, (int)span->partition,
              offset);
     if (found == FOUND_OTHER_LEDGER) {
-        return err_set(err, ERR_DECISION, 0,
-                       "%s was written by this job's name '%s' with another ledger (%s…, ours is "
-                       "%.12s…): %s %s",
-                       where, config->job_name, provenance->ledger,
-                       recovery->runtime->identity->uuid, ownership_use_that(config).text,
-                       ownership_command(config).text);
+        return err_set(
+            err, ERR_DECISION, 0,
+            "%s was written by this job's name '%s' with another ledger (%s…, ours is "
+            "%.12s…): %s %s",
+            where, config->job_name, provenance->ledger, recovery->runtime->identity->uuid,
+            ownership_use_that(config, has_tables).text, ownership_command(has_tables).text);
     }
     if (found == FOUND_AHEAD) {
         return err_set(err, ERR_DECISION, 0,
@@ -367,9 +368,9 @@ bool output_scan_check_compaction(const struct output_scan *scan, struct err *er
         }
         return err_set(err, ERR_DECISION, 0,
                        "batch %" PRId64 " is in doubt, and output '%s'[%" PRId32
-                       "] was compacted since: what was delivered can't be told. To decide it: %s",
+                       "] was compacted since: what was delivered can't be told. " ADVICE_RESOLVE,
                        recovery->active->plan.number, span->topic, span->partition,
-                       advice_command("resolve --assume delivered|missing").text);
+                       ADVICE_RESOLVE_COMMANDS);
     }
     return true;
 }

@@ -53,9 +53,9 @@ static bool judge(const struct recovery *recovery, const struct output *output,
             "batch %" PRId64
             " is in doubt, and its records can be in output '%s'[%d] from offset %" PRId64
             " on, but the log begins at %" PRId64
-            ": what was delivered can't be told. To decide it: %s",
+            ": what was delivered can't be told. " ADVICE_RESOLVE,
             batch, output->topic, (int)output->partition, found->place, found->log_start,
-            advice_command("resolve --assume delivered|missing").text);
+            ADVICE_RESOLVE_COMMANDS);
     case OUTPUT_MISSING:
         return refuse_missing(recovery, output, err);
     }

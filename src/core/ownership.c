@@ -15,13 +15,17 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "core/keeper.h"
+#include "kafka/group_members.h"
 #include "kafka/start_group.h"
 #include "parts/database/database.h"
 #include "parts/members/members.h"
+#include "parts/stage/stage.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+
+enum { GROUP_WAIT_MS = 1000 };
 
 static void mark_sum_up(const struct recovery *recovery, const struct group_offset *items,
                         size_t count, struct mark_found *found_out)
@@ -50,17 +54,18 @@ static void mark_sum_up(const struct recovery *recovery, const struct group_offs
     }
 }
 
-bool ownership_has_tables(const struct config *config)
+bool ownership_has_tables(const struct config *config, const struct pipeline *pipeline)
 {
-    return config_kind(config)->keeps_state && config->database == NULL;
+    return config_kind(config)->keeps_state && config->database == NULL &&
+           (pipeline == NULL || !pipeline_needs_only_marks(config, pipeline));
 }
 
-struct advice ownership_command(const struct config *config)
+struct advice ownership_command(bool has_tables)
 {
-    return advice_command(ownership_has_tables(config) ? "restart-from-beginning" : "rebuild");
+    return advice_command(has_tables ? "restart-from-beginning" : "rebuild");
 }
 
-struct advice ownership_use_that(const struct config *config)
+struct advice ownership_use_that(const struct config *config, bool has_tables)
 {
     struct advice advice = advice_wrong_folder(config->ledger_path);
     const size_t used = strlen(advice.text);
@@ -68,10 +73,9 @@ struct advice ownership_use_that(const struct config *config)
     snprintf(advice.text + used, ADVICE_SIZE - used,
              "use that ledger (another job.name is for another job, which copies everything from "
              "its beginning); if it is lost, %s",
-             ownership_has_tables(config)
-                 ? "replace this one with a backup of it and reconcile that; "
-                   "without one, start over, with empty tables:"
-                 : "move this one away and recreate it:");
+             has_tables ? "replace this one with a backup of it and reconcile that; "
+                          "without one, start over, with empty tables:"
+                        : "recreate it:");
     return advice;
 }
 
@@ -100,6 +104,7 @@ bool ownership_refuse(const struct recovery *recovery, enum mark_verdict verdict
 {
     const struct config *config = recovery->runtime->config;
     const char *group = config->group_id;
+    const bool has_tables = ownership_has_tables(config, recovery->pipeline);
 
     if (verdict == MARK_OTHER_LEDGER && mark->hold != MARK_ALONE) {
         return err_set(err, ERR_DECISION, 0,
@@ -108,7 +113,7 @@ bool ownership_refuse(const struct recovery *recovery, enum mark_verdict verdict
                        "oncesink-sharing(7)",
                        group, mark->uuid);
     }
-    if (verdict == MARK_OTHER_LEDGER && config->flags != NULL && ownership_has_tables(config)) {
+    if (verdict == MARK_OTHER_LEDGER && config->flags != NULL && has_tables) {
         return refuse_same_line(recovery->runtime, err);
     }
     if (verdict == MARK_OTHER_LEDGER) {
@@ -117,7 +122,8 @@ bool ownership_refuse(const struct recovery *recovery, enum mark_verdict verdict
                        "; ours is %s%s): %s %s",
                        group, mark->uuid, mark->batch, recovery->runtime->identity->uuid,
                        recovery->runtime->identity->settled == 0 ? ", which is new" : "",
-                       ownership_use_that(config).text, ownership_command(config).text);
+                       ownership_use_that(config, has_tables).text,
+                       ownership_command(has_tables).text);
     }
     if (verdict == MARK_AHEAD) {
         return err_set(err, ERR_DECISION, 0,
@@ -190,6 +196,7 @@ static bool mark_judge(struct recovery *recovery, const struct group_offset *ite
     verdict = verdict_on_mark(&self, &found);
     recovery->delivery->mark->is_first = told.transactions || told.missing;
     recovery->delivery->mark->must_be_first = told.transactions;
+    recovery->lacks_marks = !found.any_ours;
     recovery->is_told = verdict == MARK_FINE && !told.others;
     switch (verdict) {
     case MARK_FINE:
@@ -224,6 +231,62 @@ static bool was_member(const struct recovery *recovery, const struct group_offse
     return told.was_member && !told.strangers && recovery->active->phase == PHASE_IDLE;
 }
 
+/* Kafka deletes a topic's offsets with the topic, and an empty group some minutes later. */
+static bool group_has_lost_offsets(const struct runtime *runtime)
+{
+    const struct patience patience = {.timeout_ms = GROUP_WAIT_MS};
+    enum group_use use = GROUP_USE_UNKNOWN;
+    struct err ignored;
+
+    return group_members_ask_use(runtime->admin[SIDE_INPUTS], runtime->config->group_id, false,
+                                 &patience, &use, &ignored) &&
+           use == GROUP_USE_EMPTY;
+}
+
+static void warn_of_new_ledger(const struct runtime *runtime, const char *hint, bool may_duplicate)
+{
+    const struct strlist *inputs = &runtime->config->input_topics;
+
+    log_warning("the ledger is new, and %s: nothing tells whether the job has run before. If so, "
+                "%s. If '%s' was created again since, the old topic's records are missing",
+                hint,
+                may_duplicate ? "all that it reads again is duplicated" : "its tables are lost",
+                inputs->count > 0 ? inputs->items[0] : "an input");
+}
+
+bool ownership_tell_unproved(struct recovery *recovery, struct err *err)
+{
+    const struct runtime *runtime = recovery->runtime;
+    const struct outputs *outputs = &recovery->topics->outputs;
+    bool has_records = false;
+    bool is_anew = false;
+
+    if (!recovery->lacks_marks) {
+        return true;
+    }
+    for (size_t i = 0; i < outputs->count; i++) {
+        has_records |= outputs->items[i].next > 0;
+    }
+    if (runtime->identity->batch > 0) {
+        if (has_records && runtime->config->provenance == PROVENANCE_NONE) {
+            log_warning("without marks and headers, nothing tells whether this is the newest "
+                        "ledger. If it is a backup, all that was delivered since is duplicated");
+        }
+        return true;
+    }
+    if (!ledger_has_begun_anew(runtime->ledger, &is_anew, err)) {
+        return false;
+    }
+    if (!is_anew && has_records && runtime->config->provenance != PROVENANCE_HEADERS) {
+        warn_of_new_ledger(runtime, "the outputs have records without headers", true);
+    } else if (!is_anew && recovery->has_empty_group) {
+        warn_of_new_ledger(runtime, "its group is there without offsets", false);
+    } else if (!is_anew) {
+        log_info(OWNERSHIP_NEW_JOB);
+    }
+    return true;
+}
+
 bool ownership_check(struct recovery *recovery, struct err *err)
 {
     struct group_offset *items = NULL;
@@ -244,6 +307,12 @@ bool ownership_check(struct recovery *recovery, struct err *err)
     recovery->was_member = ok && was_member(recovery, items, count);
     ok = ok && (!recovery->was_member || members_follow_group(recovery, items, count, err)) &&
          mark_judge(recovery, items, count, err);
+    /* Only the group could tell of a lost ledger whose tables were all that the job has filled. */
+    recovery->has_empty_group = ok && recovery->runtime->identity->created &&
+                                !look_at_marks(recovery, items, count).others &&
+                                recovery->lacks_marks && recovery->pipeline != NULL &&
+                                recovery->database == NULL && !pipeline_sends(recovery->pipeline) &&
+                                group_has_lost_offsets(recovery->runtime);
     free(items);
     return ok && database_check_group(recovery->runtime, err);
 }

@@ -14,6 +14,7 @@
 #include "core/checkpoint.h"
 #include "core/keeper.h"
 #include "core/keeper_ledger.h"
+#include "core/ownership.h"
 #include "core/topics.h"
 #include "core/topics_outputs.h"
 #include "parts/clusters/clusters.h"
@@ -152,7 +153,8 @@ bool start_run(struct job *job, struct err *err)
     /* A transactional batch is recovered by `ready`, an idempotent one by recovery_look. The
      * inputs' reader connects meanwhile. */
     return reader_open(&job->reader, err) && job->topics.keeper->ready(&job->recovery, err) &&
-           recovery_look(&job->recovery, err) && reconfigure_note_settings(job, false, err);
+           recovery_look(&job->recovery, err) && ownership_tell_unproved(&job->recovery, err) &&
+           reconfigure_note_settings(job, false, err);
 }
 
 /* ---- while running ---- */

@@ -121,6 +121,77 @@ bool ledger_has_begun_anew(struct ledger *ledger, bool *anew_out, struct err *er
     return ledger_setting_is_noted(ledger, ANEW_NOTE, anew_out, err);
 }
 
+#define IN_DOUBT "(SELECT batch FROM oncesink_batch WHERE state <> 'settled')"
+
+/* A range has its `records` once it is staged. */
+static const char GIVE_UP_SQL[] =
+    "UPDATE oncesink_input AS i SET next_offset = r.from_offset, leader_epoch = r.leader_epoch, "
+    "records = i.records - r.records FROM oncesink_batch_range r WHERE r.batch = " IN_DOUBT
+    " AND r.records IS NOT NULL AND r.topic = i.topic AND r.partition = i.partition;"
+    "DELETE FROM oncesink_set_aside WHERE batch = " IN_DOUBT ";"
+    "UPDATE oncesink_ledger SET total_set_aside = total_set_aside - changes();"
+    "UPDATE oncesink_set_aside SET retry = 0 WHERE retry = " IN_DOUBT ";"
+    "DELETE FROM oncesink_refused_row WHERE stamp = (SELECT stamp FROM oncesink_outbox);"
+    "UPDATE oncesink_refused_row SET retry = 0 WHERE retry = " IN_DOUBT ";";
+
+bool ledger_give_up_batch(struct ledger *ledger, struct err *err)
+{
+    assert(ledger->identity.batch > ledger->identity.settled);
+    return ledger_exec(ledger, GIVE_UP_SQL, err) &&
+           ledger_renumber(ledger, ledger->identity.settled, err);
+}
+
+#define USER_TABLES                                                                                \
+    "sqlite_schema WHERE type = 'table' AND name NOT GLOB 'oncesink_*' AND name NOT GLOB "         \
+    "'sqlite_*'"
+
+bool ledger_has_user_tables(struct ledger *ledger, bool *has_out, struct err *err)
+{
+    return ledger_ask_if(ledger, has_out, err, "SELECT 1 FROM " USER_TABLES);
+}
+
+static bool has_rows_of_user(struct ledger *ledger, bool *has_out, struct err *err)
+{
+    sqlite3_stmt *table =
+        ledger_rows(ledger, err, "SELECT printf('SELECT 1 FROM \"%w\"', name) FROM " USER_TABLES);
+    bool ok = true;
+
+    *has_out = false;
+    while (ledger_next(ledger, table, &ok, err)) {
+        sqlite3_stmt *row = NULL;
+
+        /* A table that can't be read may have rows. */
+        sqlite3_prepare_v2(ledger->db, ledger_text(table, 0), -1, &row, NULL);
+        *has_out |= row == NULL || sqlite3_step(row) != SQLITE_DONE;
+        sqlite3_finalize(row);
+    }
+    return ok;
+}
+
+bool ledger_is_unused(struct ledger *ledger, bool *is_out, struct err *err)
+{
+    bool is_used = ledger->identity.batch > 0;
+    bool ok =
+        is_used || ledger_ask_if(ledger, &is_used, err,
+                                 "SELECT 1 FROM oncesink_jump UNION ALL "
+                                 "SELECT 1 FROM oncesink_skip UNION ALL "
+                                 "SELECT 1 FROM oncesink_input WHERE lost_until > 0 UNION ALL "
+                                 "SELECT 1 FROM oncesink_incarnation WHERE began_with = 'found' "
+                                 "UNION ALL SELECT 1 FROM oncesink_setting WHERE name = ?",
+                                 ANEW_NOTE);
+
+    ok = ok && (is_used || has_rows_of_user(ledger, &is_used, err));
+    *is_out = !is_used;
+    return ok;
+}
+
+bool ledger_followed_when(struct ledger *ledger, int64_t *wall_ms_out, struct err *err)
+{
+    return ledger_ask(
+        ledger, wall_ms_out, err,
+        "SELECT max(began_wall_ms) FROM oncesink_incarnation WHERE began_with = 'found'");
+}
+
 bool ledger_forget_range(struct ledger *ledger, const char *topic, int32_t partition,
                          struct err *err)
 {
@@ -165,6 +236,15 @@ bool ledger_input_put_began(struct ledger *ledger, const char *topic, int32_t pa
     return ledger_run(
         ledger, err, "UPDATE oncesink_input SET began_offset = ? WHERE topic = ? AND partition = ?",
         offset, topic, partition);
+}
+
+bool ledger_input_retire(struct ledger *ledger, const char *topic, int32_t partition,
+                         struct err *err)
+{
+    assert(ledger->in_transaction);
+    return ledger_run(ledger, err,
+                      "UPDATE oncesink_input SET is_retired = 1 WHERE topic = ? AND partition = ?",
+                      topic, partition);
 }
 
 bool ledger_sent_again_after(struct ledger *ledger, const char *topic, int32_t partition,

@@ -25,6 +25,20 @@ MUST_CHECK bool ledger_renumber_in_doubt(struct ledger *ledger, int64_t number, 
  * again, and losses that nobody has decided. The caller must set inputs and outputs. */
 MUST_CHECK bool ledger_begin_anew(struct ledger *ledger, struct err *err);
 
+/* [txn] Nothing of the batch in doubt has arrived, and it has changed none of the user's tables. It
+ * counts as never planned: its inputs go back, and the records that it has retried wait again. */
+MUST_CHECK bool ledger_give_up_batch(struct ledger *ledger, struct err *err);
+
+MUST_CHECK bool ledger_has_user_tables(struct ledger *ledger, bool *has_out, struct err *err);
+
+/* *is_out: the ledger has no batch, no row of the user's and no decision of a person. A start
+ * leaves such a ledger where the job's own one is lost. */
+MUST_CHECK bool ledger_is_unused(struct ledger *ledger, bool *is_out, struct err *err);
+
+/* When the ledger has last learned of another process' work (ledger_learn_incarnation);
+ * 0 = never. */
+MUST_CHECK bool ledger_followed_when(struct ledger *ledger, int64_t *wall_ms_out, struct err *err);
+
 /* [txn] The batch in doubt doesn't read this input partition any more: its records are gone. The
  * batch must read others, too. What was set aside of the partition stays. */
 MUST_CHECK bool ledger_forget_range(struct ledger *ledger, const char *topic, int32_t partition,
@@ -61,6 +75,11 @@ MUST_CHECK bool ledger_input_began(struct ledger *ledger, const struct ledger_in
 /* [txn] Sets the partition's began_offset, if the ledger has the partition. */
 MUST_CHECK bool ledger_input_put_began(struct ledger *ledger, const char *topic, int32_t partition,
                                        int64_t offset, struct err *err);
+
+/* [txn] The topic no longer has the partition. ledger_inputs_load leaves it out, until
+ * ledger_input_put brings it back. */
+MUST_CHECK bool ledger_input_retire(struct ledger *ledger, const char *topic, int32_t partition,
+                                    struct err *err);
 
 /* *batch_out: records of this batch and earlier ones aren't the last delivery of this input offset:
  * it was sent again (oncesink-recover rewind), or they are of another topic that had the same name.

@@ -59,7 +59,8 @@ struct batch_run {
 
     struct outbox *outbox; /* gets the output records, and the rows for the database */
     int64_t rows_changed;  /* in the user's tables */
-    size_t last; /* the record that a statement read last: if it failed, mostly the cause */
+    size_t last;       /* the record that a statement read last: if it failed, mostly the cause */
+    size_t stopped_by; /* 1 + the bad record that may not be set aside; 0 = none was met */
 };
 
 /* True: the records are the sample of `oncesinkd --try`, and not Kafka's. */

@@ -75,11 +75,11 @@ bool filled_tables_drop_changed(struct ledger *scratch, const char *text, struct
     return ok;
 }
 
-bool filled_tables_count_rows(struct ledger *ledger, const char *table, int64_t most,
-                              int64_t *rows_out, struct err *err)
+bool filled_tables_count_rows(struct ledger *ledger, const char *table, const char *where,
+                              int64_t most, int64_t *rows_out, struct err *err)
 {
-    char *sql = sqlite3_mprintf("SELECT count(*) FROM (SELECT 1 FROM \"%w\" LIMIT %lld)", table,
-                                (long long)most);
+    char *sql = sqlite3_mprintf("SELECT count(*) FROM (SELECT 1 FROM \"%w\" WHERE %s LIMIT %lld)",
+                                table, where, (long long)most);
     sqlite3_stmt *row = NULL;
     bool ok = sqlite3_prepare_v2(ledger->db, sql, -1, &row, NULL) == SQLITE_OK ||
               ledger_error(ledger, err, "cannot count the rows of %s", table);
@@ -104,7 +104,7 @@ static bool filled_table_add(struct filled_tables *tables, struct ledger *ledger
 
     if (ok && there != NULL && wanted != NULL) {
         table.has_changed = strcmp(there, wanted) != 0;
-        ok = filled_tables_count_rows(ledger, name, INT64_MAX, &table.rows, err);
+        ok = filled_tables_count_rows(ledger, name, "1", INT64_MAX, &table.rows, err);
         table.name = mem_text(name);
         tables->items = mem_grow(tables->items, tables->count + 1, sizeof(*tables->items));
         tables->items[tables->count++] = table;

@@ -32,9 +32,10 @@ MUST_CHECK bool filled_tables_find(struct ledger *ledger, struct ledger *scratch
                                    struct err *err);
 void filled_tables_deinit(struct filled_tables *tables);
 
-/* Counts a table's rows, but no more than `most`. */
-MUST_CHECK bool filled_tables_count_rows(struct ledger *ledger, const char *table, int64_t most,
-                                         int64_t *rows_out, struct err *err);
+/* Counts a table's rows for which the SQL `where` is true, but no more than `most`. */
+MUST_CHECK bool filled_tables_count_rows(struct ledger *ledger, const char *table,
+                                         const char *where, int64_t most, int64_t *rows_out,
+                                         struct err *err);
 
 /* [txn] Deletes their rows. A table whose definition has changed is dropped: the next start makes
  * it as the text says. Either way a table gets today's rules (ledger_origin.h). */

@@ -216,6 +216,15 @@ bool user_sql_fills_only_database(const struct user_sql *sql)
     return sql->shape.table_count > 0 && !sql->sends && sql->filled.count == 0;
 }
 
+bool user_sql_has_tables(const struct user_sql *sql)
+{
+    char *read = user_sql_read_tables(sql);
+    bool has = sql->filled.count > 0 || read != NULL;
+
+    free(read);
+    return has;
+}
+
 /* SQLite has no columns of a view or a built-in table such as `batch` to tell of. */
 char *user_sql_read_tables(const struct user_sql *sql)
 {

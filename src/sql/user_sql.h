@@ -50,6 +50,9 @@ const struct rows *user_sql_shape(const struct user_sql *sql);
 /* The statements write only to tables of the database, and to `set_aside`. */
 bool user_sql_fills_only_database(const struct user_sql *sql);
 
+/* A statement reads or writes a table of the ledger. */
+bool user_sql_has_tables(const struct user_sql *sql);
+
 /* The names of the ledger's tables that statements read, for a message. The caller frees it; NULL =
  * there are none. */
 char *user_sql_read_tables(const struct user_sql *sql);

@@ -3,9 +3,11 @@
 #include "recover/answer.h"
 
 #include "base/mem.h"
+#include "base/strbuf.h"
 #include "base/text.h"
 #include "config/config.h"
 
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -69,6 +71,49 @@ void answer_add(struct answer *answer, const char *format, ...)
     free(line);
 }
 
+void answer_count_add(struct answer_count *count, int64_t records)
+{
+    count->records += records > 0 ? records : 0;
+}
+
+static void count_tell(const struct answer_count *count, const char *how, struct buffer *text)
+{
+    char number[NUMBER_SIZE];
+
+    if (count->records > 0) {
+        strbuf_add(text, "In all, up to %s records are %s%s.\n",
+                   text_number(count->records, number), how,
+                   count->is_unknown ? ", and an unknown number besides" : "");
+    } else if (count->is_unknown) {
+        strbuf_add(text, "An unknown number of records may be %s.\n", how);
+    }
+}
+
+char *answer_sum(const struct answer *answer)
+{
+    struct buffer text = {0};
+
+    strbuf_add(&text, "%s", "");
+    count_tell(&answer->lost, "lost", &text);
+    count_tell(&answer->duplicated, "duplicated", &text);
+    return strbuf_take(&text);
+}
+
+static void count_print(FILE *out, const char *name, const struct answer_count *count)
+{
+    if (count->is_unknown) {
+        fprintf(out, ",\"%s\":null", name);
+    } else {
+        fprintf(out, ",\"%s\":%" PRId64, name, count->records);
+    }
+}
+
+void answer_print_counts(FILE *out, const struct answer *answer)
+{
+    count_print(out, "lost", &answer->lost);
+    count_print(out, "duplicated", &answer->duplicated);
+}
+
 void answer_print(const struct answer *answer, const struct command_line *line,
                   const struct config *config, bool nothing)
 {
@@ -76,6 +121,7 @@ void answer_print(const struct answer *answer, const struct command_line *line,
     const char *next = answer->next == NULL ? "start the service" : answer->next;
     const char *shown = answer->shown == NULL ? "--yes does it" : answer->shown;
     bool done = line->yes && !nothing;
+    char *sum = answer_sum(answer);
 
     if (line->json) {
         printf("{\"done\":%s,\"nothing\":%s,\"text\":", done ? "true" : "false",
@@ -85,14 +131,18 @@ void answer_print(const struct answer *answer, const struct command_line *line,
         if (!nothing) {
             answer_print_job(config, true);
         }
+        if (!nothing && !answer->has_no_counts) {
+            answer_print_counts(stdout, answer);
+        }
         printf("%s}\n", answer->members == NULL ? "" : answer->members);
     } else if (nothing) {
         printf("%snothing has to be decided: %s\n", text, next);
     } else if (done) {
-        printf("%sdone: %s\n", text, next);
+        printf("%s%sdone: %s\n", text, sum, next);
     } else {
-        fputs(text, stdout);
+        printf("%s%s", text, sum);
         answer_print_job(config, false);
         printf("nothing was changed; %s\n", shown);
     }
+    free(sum);
 }

@@ -1,9 +1,10 @@
 /* oncesink-recover forget CONF --input TOPIC: an input topic was deleted and created again, and the
  * job shall read the new one from its beginning.
  *
- * The topic's offsets in the ledger begin anew. All others stay. If a batch in doubt had records of
- * the old topic, they are taken out of its plan: what it hadn't delivered of them is gone with the
- * topic. If it had no others, it is settled. But a staged batch is finished by the service first.
+ * The topic's offsets in the ledger begin anew, and partitions that it lacks are retired. All
+ * others stay. If a batch in doubt had records of the old topic, they are taken out of its plan:
+ * what it hadn't delivered of them is gone with the topic. If it had no others, it is settled. But
+ * a staged batch is finished by the service first.
  *
  * In transactional mode the next start compares the group's offsets with the ledger, so they are
  * written first. If we are killed between the two, the same command does the rest.
@@ -11,6 +12,8 @@
  * A shared job's database is reset in the same way, and needs no ledger for that. Its members write
  * the group's offsets themselves. A shared copy needs none either: its outputs tell. */
 #include "recover/moved_inputs.h"
+#include "recover/old_rows.h"
+#include "recover/outdated.h"
 #include "recover/reconcile_shared.h"
 #include "recover/shared_database.h"
 
@@ -44,6 +47,7 @@ static bool is_old(const void *arg, const struct survey_partition *partition)
 /* Keeps the partitions that are forgotten: none if it is still the topic that the job has read. */
 static bool find_old(struct survey *survey, struct err *err)
 {
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     const char *topic = survey->line.input;
     int32_t partitions = survey_partitions(survey, SIDE_INPUTS, topic);
     int32_t known = (int32_t)ledger_inputs_count(&survey->inputs, topic);
@@ -58,8 +62,8 @@ static bool find_old(struct survey *survey, struct err *err)
                        "first, then try again",
                        topic);
     }
-    if (partitions < known) {
-        return survey_refuse_partitions(survey, topic, known, err);
+    if (!survey_check_partitions(survey, topic, err)) {
+        return false;
     }
     if (survey->batch.is_staged && survey->partitions[SIDE_INPUTS].count > 0) {
         return err_set(err, ERR_DECISION, 0,
@@ -67,23 +71,23 @@ static bool find_old(struct survey *survey, struct err *err)
                        "and stops again; then try again",
                        survey->batch.number);
     }
-    return survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err);
+    if (!survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < inputs->count; i++) {
+        inputs->items[i].to = inputs->items[i].log[OFFSET_LOG_START];
+        inputs->items[i].is_other = true; /* the person says so, if the brokers don't */
+    }
+    return true;
 }
 
 static bool begin_anew(struct survey *survey, bool keeps_marks, struct err *err)
 {
-    const struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
     const struct mark_text mark = survey_mark(survey);
-    bool ok;
-
-    for (size_t i = 0; i < partitions->count; i++) {
-        partitions->items[i].to = partitions->items[i].log[OFFSET_LOG_START];
-        partitions->items[i].is_other = true; /* the person says so, if the brokers don't */
-    }
-    ok = (!ledger_identity(survey->ledger)->batch_by_mark || keeps_marks ||
-          survey_write_marks(survey, &mark, err)) &&
-         ledger_begin(survey->ledger, err) && moved_inputs_put(survey, err) &&
-         survey_take_cluster(survey, SIDE_INPUTS, err) && survey_note_answer(survey, err);
+    bool ok = (!ledger_identity(survey->ledger)->batch_by_mark || keeps_marks ||
+               survey_write_marks(survey, &mark, err)) &&
+              ledger_begin(survey->ledger, err) && moved_inputs_put(survey, err) &&
+              survey_take_cluster(survey, SIDE_INPUTS, err) && survey_note_answer(survey, err);
     return ledger_finish(survey->ledger, ok, err);
 }
 
@@ -126,6 +130,64 @@ static bool group_has_begun(struct survey *survey, bool *has_out, struct err *er
     return true;
 }
 
+/* A ledger that knows only vanished partitions of the old topic has read the new one already. */
+static bool check_ledger(struct survey *survey, struct err *err)
+{
+    if (!outdated_ask(survey, err)) {
+        return false;
+    }
+    outdated_tell(survey);
+    return !survey->partitions[SIDE_INPUTS].items[0].is_there ||
+           old_rows_check(survey, survey->line.input, err);
+}
+
+static bool tell_forgotten(struct survey *survey, struct err *err)
+{
+    const char *topic = survey->line.input;
+    int32_t partitions = survey_partitions(survey, SIDE_INPUTS, topic);
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    bool has_moved = false;
+
+    if (!survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err)) {
+        return false;
+    }
+    answer_add(&survey->answer,
+               "%s was created again: the job reads it from its beginning, and goes on with its "
+               "other topics.%s The old topic's unread records are lost.",
+               topic,
+               survey->stages_batches
+                   ? " The tables keep what the old topic's records have changed."
+                   : "");
+    survey->answer.lost.is_unknown = true;
+    for (size_t i = 0; i < inputs->count; i++) {
+        const int64_t start = inputs->items[i].log[OFFSET_LOG_START];
+
+        if (start > 0 && strcmp(inputs->items[i].topic, topic) == 0) {
+            answer_add(&survey->answer,
+                       "%s[%d] has already lost its records before offset %" PRId64 ".", topic,
+                       (int)inputs->items[i].partition, start);
+            answer_count_add(&survey->answer.lost, start);
+        }
+    }
+    if (partitions < (int32_t)ledger_inputs_count(&survey->inputs, topic)) {
+        answer_add(&survey->answer,
+                   "It has only %d partitions now, and the job forgets the others.",
+                   (int)partitions);
+    }
+    if (survey->ledger != NULL && !survey_has_moved(survey, SIDE_INPUTS, &has_moved, err)) {
+        return false;
+    }
+    if (has_moved) {
+        answer_add(
+            &survey->answer,
+            "It is on another cluster now. Copies of records that the job has read are "
+            "duplicated, unless you skip them before its start: oncesink-troubleshooting(7), "
+            "'A move to another cluster'.");
+        survey->answer.duplicated.is_unknown = true;
+    }
+    return true;
+}
+
 bool run_forget(struct survey *survey, struct err *err)
 {
     bool has_database = config_shares_database(survey->config);
@@ -154,18 +216,16 @@ bool run_forget(struct survey *survey, struct err *err)
     if (is_shared_sql && in_ledger && !group_has_begun(survey, &has_begun, err)) {
         return false;
     }
-    if (in_ledger && !survey->config->group_share) {
-        moved_inputs_warn_of_marks(survey);
+    if (in_ledger && !survey->config->group_share && !check_ledger(survey, err)) {
+        return false;
     }
     same = !in_database && !in_ledger && !in_outputs;
-    answer_add(&survey->answer,
-               same ? "%s is still the topic that the job has read."
-                    : "%s was created again: the job reads it from its beginning, and goes on with "
-                      "its other topics.%s",
-               survey->line.input,
-               survey->stages_batches
-                   ? " The tables keep what the old topic's records have changed."
-                   : "");
+    if (same) {
+        answer_add(&survey->answer, "%s is still the topic that the job has read.",
+                   survey->line.input);
+    } else if (!tell_forgotten(survey, err)) {
+        return false;
+    }
     if (in_ledger && has_begun) {
         answer_add(&survey->answer, "Another process has begun that: the group's offsets stay.");
     }

@@ -4,14 +4,16 @@
  * before it have judged:
  *
  *     is the ledger there, and sound?    rebuild
+ *     is it outdated?                    reconcile
  *     were inputs created again?         forget
- *     is the ledger the newest?          reconcile; resolve before it, if only the group could tell
+ *     are the group's offsets right?     reconcile; resolve before it, if only the group could tell
  *     are records lost?                  accept-loss, replay; rewind --to-cut
  *     can't a batch in doubt be told?    resolve
  *     what else has stopped the job?     its last message
  *
  * Each command first only looks. With --yes it does what can't lose or double a record. The rest is
- * for a person, who gets the command. */
+ * for a person, who gets the commands: first the one that loses least. */
+#include "recover/outdated.h"
 #include "recover/reconstruct.h"
 
 #include "base/advice.h"
@@ -54,12 +56,13 @@ static const struct mend_step RECONCILE_SHARED = {
 static const struct mend_step ACCEPT_LOSS = {run_accept_loss, {{"to go on so", "accept-loss", ""}}};
 static const struct mend_step REPLAY = {
     run_accept_loss,
-    {{"to go on so", "accept-loss", ""}, {"to send again what outputs have lost", "replay", ""}}};
+    {{"to send again what the inputs still have", "replay", " --accept-loss"},
+     {"to go on so", "accept-loss", ""}}};
 static const struct mend_step REWIND = {run_rewind, {{"to go on so", "rewind", " --to-cut"}}};
 static const struct mend_step RESOLVE = {
     run_resolve,
-    {{"if these records had arrived", "resolve", " --assume delivered"},
-     {"if they hadn't", "resolve", " --assume missing"}}};
+    {{"if these records hadn't arrived", "resolve", " --assume missing"},
+     {"if they had", "resolve", " --assume delivered"}}};
 
 struct mending {
     struct survey *survey;
@@ -117,6 +120,12 @@ static bool run_step(struct mending *it, const struct mend_step *step, bool yes,
     survey->line.yes = yes;
     ok = step->run(survey, err);
     survey->line.yes = it->yes;
+    if (ok && !survey->nothing) {
+        char *sum = answer_sum(&survey->answer);
+
+        answer_add(&survey->answer, "%s", sum);
+        free(sum);
+    }
     *refused_out = !ok && err->kind == ERR_DECISION && !survey->nothing;
     if (*refused_out) {
         answer_add(&survey->answer, "%s", err->text);
@@ -165,41 +174,18 @@ static bool try_step(struct mending *it, const struct mend_step *step, struct er
 
 /* ---- the ledger's file ---- */
 
-static bool move_away(const char *path, struct err *err)
-{
-    static const char *const ENDS[] = {"", "-wal", "-shm"};
-    const char *name = strrchr(path, '/') == NULL ? path : strrchr(path, '/') + 1;
-    char *folder = reconstruct_folder(path);
-    bool ok = mkdtemp(folder) != NULL;
-
-    for (size_t i = 0; ok && i < sizeof(ENDS) / sizeof(ENDS[0]); i++) {
-        char *from = mem_print("%s%s", path, ENDS[i]);
-        char *to = mem_print("%s/%s%s", folder, name, ENDS[i]);
-
-        ok = rename(from, to) == 0 || errno == ENOENT;
-        free(from);
-        free(to);
-    }
-    if (!ok) {
-        err_set(err, ERR_LEDGER, errno, "%s: moving it into %s: %s", path, folder, strerror(errno));
-    }
-    free(folder);
-    return ok;
-}
-
 /* There is no ledger, or one that can't be used any more. */
 static bool rebuild_file(struct survey *survey, struct err *err)
 {
     const char *path = survey->config->ledger_path;
-    bool is_there = access(path, F_OK) == 0;
-    char *what = is_there ? reconstruct_away(path) : command_line_absolute(path);
+    char *what = survey->replaces_file ? reconstruct_away(path) : command_line_absolute(path);
 
-    if (is_there && survey->line.yes) {
+    if (survey->replaces_file && survey->line.yes) {
         answer_add(&survey->answer, "The ledger is damaged, and goes into a folder beside it");
     } else {
         answer_add(&survey->answer,
-                   is_there ? "The ledger is damaged. To move it away: %s"
-                            : "There is no ledger %s",
+                   survey->replaces_file ? "The ledger is damaged. To move it away: %s"
+                                         : "There is no ledger %s",
                    what);
     }
     free(what);
@@ -207,30 +193,46 @@ static bool rebuild_file(struct survey *survey, struct err *err)
         answer_add(&survey->answer, "A backup in its place would keep the history, too: to use "
                                     "one, put it there, and call this again");
     }
-    return (!is_there || !survey->line.yes || move_away(path, err)) && run_rebuild(survey, err);
+    return run_rebuild(survey, err);
+}
+
+static bool rebuild_unused(struct survey *survey, struct err *err)
+{
+    answer_add(
+        &survey->answer,
+        "The job has run with another ledger. This one is empty, and goes into a folder beside it");
+    return run_rebuild(survey, err);
 }
 
 /* Opens the ledger, or makes it anew. If there is none, survey->ledger stays NULL. */
 static bool mend_file(struct mending *it, struct err *err)
 {
-    static const struct mend_step REBUILD = {
-        .run = rebuild_file,
-        .choices = {{.effect = "to recreate the ledger", .command = "rebuild", .options = ""}}};
+    static const struct mend_step REBUILD = {rebuild_file,
+                                             {{"to recreate the ledger", "rebuild", ""}}};
+    static const struct mend_step REPLACE = {rebuild_unused,
+                                             {{"to recreate the ledger", "rebuild", ""}}};
     struct survey *survey = it->survey;
     int64_t faults = 0;
+    bool is_left_over = false;
+    bool is_sound;
 
     if (access(survey->config->ledger_path, F_OK) != 0 && errno == ENOENT) {
         return survey->config->group_share || try_step(it, &REBUILD, err);
     }
-    if (survey_open_ledger(survey, err) &&
-        ledger_verify(survey->ledger, NULL, NULL, &faults, err) && faults == 0) {
-        return true;
-    }
-    if (faults == 0 && !ledger_is_damaged(err)) {
+    is_sound = survey_open_ledger(survey, err) &&
+               ledger_verify(survey->ledger, NULL, NULL, &faults, err) && faults == 0;
+    if (!is_sound && faults == 0 && !ledger_is_damaged(err)) {
         return false;
     }
+    if (is_sound && !reconstruct_is_left_over(survey, &is_left_over, err)) {
+        return err->kind == ERR_DECISION; /* the next step meets it again */
+    }
+    if (is_sound && !is_left_over) {
+        return true;
+    }
     survey_close_ledger(survey);
-    return try_step(it, &REBUILD, err);
+    survey->replaces_file = true;
+    return try_step(it, is_sound ? &REPLACE : &REBUILD, err);
 }
 
 /* ---- all of it ---- */
@@ -252,7 +254,13 @@ static bool mend_topics(struct mending *it, struct err *err)
             strlist_add(&others, mem_text(inputs->items[i].topic));
         }
     }
-    for (size_t i = 0; ok && i < others.count; i++) {
+    /* A newer ledger may have read the new topic already. */
+    if (others.count > 0) {
+        ok = outdated_ask(survey, err) &&
+             (survey->outdated.signs == 0 || try_step(it, &RECONCILE, err));
+    }
+    for (size_t i = 0;
+         ok && (count_left(it) == 0 || survey->outdated.signs == 0) && i < others.count; i++) {
         survey->line.input = others.items[i];
         ok = try_step(it, &FORGET, err);
     }
@@ -307,6 +315,7 @@ static bool mend_rest(struct mending *it, struct err *err)
 static bool mend_job(struct mending *it, struct err *err)
 {
     struct survey *survey = it->survey;
+    size_t waiting;
 
     if (!mend_file(it, err)) {
         return false;
@@ -325,9 +334,18 @@ static bool mend_job(struct mending *it, struct err *err)
             return true;
         }
     }
-    return survey->ledger == NULL ||
-           (mend_records(it, err) && (count_left(it) > 0 || try_step(it, &RESOLVE, err)) &&
-            (it->found > 0 || mend_rest(it, err)));
+    if (survey->ledger == NULL) {
+        answer_add(&it->answer, "not checked: without a ledger, only the job's log tells of a bad "
+                                "record, or of an output that has lost records");
+        return try_step(it, &ACCEPT_LOSS, err);
+    }
+    if (survey->outdated.signs != 0 && count_left(it) > 0) {
+        return true;
+    }
+    /* forget waits for a staged batch, which may wait for resolve. */
+    waiting = survey->batch.is_staged ? count_left(it) : 0;
+    return mend_records(it, err) && (count_left(it) > waiting || try_step(it, &RESOLVE, err)) &&
+           (it->found > 0 || mend_rest(it, err));
 }
 
 static bool run_mend(struct survey *survey, struct err *err)
@@ -348,6 +366,7 @@ static bool run_mend(struct survey *survey, struct err *err)
     fclose(it.findings);
     answer_reset(&survey->answer);
     survey->answer = it.answer;
+    survey->answer.has_no_counts = true;
     survey->answer.members =
         mem_print(",\"left\":%zu,\"findings\":[%s]", count_left(&it), findings);
     survey->answer.shown = it.offered > 0 ? NULL : "decide, then call this again";

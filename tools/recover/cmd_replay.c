@@ -21,6 +21,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "kafka/record_headers.h"
+#include "recover/outdated.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -198,6 +199,7 @@ static void add_unsendable(struct replay *replay, const struct survey_partition 
     answer_add(&replay->unsendable, "%s[%d] offsets %s to %s can't be sent to %s[%d] again: %s.",
                input->topic, (int)input->partition, text_number(from, first),
                text_number(until - 1, last), output->topic, (int)output->partition, why);
+    answer_count_add(&replay->survey->answer.lost, until - from);
 }
 
 static void judge_gap(struct replay *replay, size_t input_index, size_t output_index)
@@ -217,6 +219,9 @@ static void judge_gap(struct replay *replay, size_t input_index, size_t output_i
     gap->until = gap_end(replay, input_index, output, gap);
     if (gap->from >= gap->until) {
         return;
+    }
+    if (replay_is_compacted(output)) {
+        answer_count_add(&replay->survey->answer.duplicated, gap->copied_until - gap->from);
     }
     if (gap->copied_until > gap->from && !replay_knows_policy(output)) {
         answer_add(&replay->survey->answer,
@@ -273,6 +278,7 @@ static void judge_aborted(struct replay *replay, size_t output_index)
         answer_add(&replay->unsendable,
                    "%s[%d] may have aborted records that this ledger can't find in the inputs.",
                    output->topic, (int)output->partition);
+        replay->survey->answer.lost.is_unknown = true;
     }
 }
 
@@ -299,26 +305,21 @@ static bool is_known(const void *arg, const struct survey_partition *partition)
 /* An older ledger would send too little, and then take the loss for mended. */
 static bool check_ledger(const struct replay *replay, struct err *err)
 {
-    const struct survey *survey = replay->survey;
-    const struct ledger_identity *identity = ledger_identity(survey->ledger);
-    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    struct survey *survey = replay->survey;
 
-    for (size_t i = 0; !survey->config->group_share && i < inputs->count; i++) {
-        const struct group_offset *mark = &inputs->items[i].mark;
-
-        if (mark->ours && strcmp(mark->text.uuid, identity->uuid) == 0 &&
-            mark->text.batch > identity->batch) {
-            /* reconcile refuses outputs on another cluster. */
-            return err_set(err, ERR_DECISION, 0,
-                           "the ledger is stale: group '%s' carries its mark of batch %" PRId64
-                           ". Use the newest ledger. With this one, first run: %s%s",
-                           survey->config->group_id, mark->text.batch,
-                           advice_command(replay->losses.moved ? "accept-loss" : "reconcile").text,
-                           replay->losses.moved
-                               ? ". Then run reconcile, and send the records again with rewind --to"
-                               : "");
-        }
+    if (!outdated_ask(survey, err)) {
+        return false;
     }
+    if (survey->outdated.signs != 0 && replay->losses.moved) { /* reconcile would refuse that */
+        return err_set(err, ERR_DECISION, 0,
+                       "the ledger is stale. Use the newest ledger. With this one, first run: %s. "
+                       "Then run reconcile, and send the records again with rewind --to",
+                       advice_command("accept-loss").text);
+    }
+    if (!outdated_check(survey, survey->outdated.signs, err)) {
+        return false;
+    }
+    outdated_tell(survey);
     return true;
 }
 
@@ -364,6 +365,7 @@ static bool find_gaps(struct replay *replay, struct err *err)
                        "%s[%d] isn't an output.topic of the settings: nothing is sent there again. "
                        "The ledger has the records that were set aside (oncesink_set_aside).",
                        outputs->items[i].topic, (int)outputs->items[i].partition);
+            survey->answer.lost.is_unknown |= !outputs->items[i].is_error;
         } else if (replay->losses.items[i].is_aborted) {
             judge_aborted(replay, i);
         }
@@ -434,14 +436,27 @@ static bool send_gaps(struct replay *replay, struct replay_sender *sender, int64
 {
     const struct survey *survey = replay->survey;
 
-    if (replay->unsendable.text != NULL && !survey->line.accept_loss) {
-        return err_set(err, ERR_DECISION, 0,
-                       "not all can be sent again; --accept-loss sends the rest:\n%s",
-                       replay->unsendable.text);
-    }
     return store_losses(replay, err) && replay_send(sender, sent_out, err) &&
            pass_sent(replay, err) && ledger_begin(survey->ledger, err) &&
            ledger_finish(survey->ledger, losses_accept(survey, &replay->losses, err), err);
+}
+
+/* The preview ends as --yes would. */
+static bool check_sendable(struct replay *replay, struct err *err)
+{
+    struct survey *survey = replay->survey;
+
+    if (replay->unsendable.text == NULL || survey->line.accept_loss) {
+        return true;
+    }
+    if (!survey->line.yes) {
+        answer_add(&survey->answer, "%s", replay->unsendable.text);
+        survey->answer.shown = "it needs --accept-loss";
+        answer_print(&survey->answer, &survey->line, survey->config, false);
+    }
+    return err_set(err, ERR_DECISION, 0,
+                   "not all can be sent again. To send the rest: %s; that leaves out:\n%s",
+                   advice_command("replay --accept-loss").text, replay->unsendable.text);
 }
 
 static bool check_job(const struct survey *survey, struct err *err)
@@ -476,6 +491,7 @@ static bool replay_losses(struct replay *replay, struct replay_sender **sender_o
     }
     if (!check_job(survey, err) || !replay_sender_open(replay, sender_out, err) ||
         !survey_define(survey, &replay->definition, err) || !find_gaps(replay, err) ||
+        !check_sendable(replay, err) ||
         (survey->line.yes && !send_gaps(replay, *sender_out, &sent, err))) {
         return false;
     }

@@ -11,6 +11,8 @@
  * (O2, the mark). That comes last. If we are killed before it, the next start writes the marks of
  * the same ledger itself, and refuses a new one as before: the same command does it then. */
 #include "recover/moved_inputs.h"
+#include "recover/old_rows.h"
+#include "recover/outdated.h"
 
 #include "core/topics_inputs.h"
 #include "ledger/ledger_database.h"
@@ -31,14 +33,15 @@ static const struct command_line_usage USAGE = {
            "comes a second time. If the ledger is lost, a new one takes the job over. FILE is the "
            "job's settings. The service must not run.\v"
            "Without --yes nothing is changed. Exit: 0 shown, or done; 75 the service runs, or no "
-           "broker answers; 77 several processes share the job, or an input has fewer partitions "
-           "than before; 65, 78 ledger or settings can't be used.",
+           "broker answers; 77 several processes share the job, or a broker doesn't know all "
+           "partitions; 65, 78 ledger or settings can't be used.",
     .takes = TAKES_YES,
 };
 
 struct restarting {
     struct survey *survey;
-    bool is_lost; /* there is no ledger: the survey has one in memory, until a new one is made */
+    bool is_lost;    /* there is no ledger: the survey has one in memory, until a new one is made */
+    int64_t planned; /* offsets of the batch in doubt */
     struct filled_tables tables;
     char other[UUID_SIZE]; /* the ledger whose mark the group carries, if it isn't this one; "" */
 };
@@ -56,9 +59,10 @@ static bool open_ledger(struct restarting *it, struct err *err)
         return ledger_scratch_open(config->ledger_path, config->job_name, false, &survey->ledger,
                                    err);
     }
-    if (!survey_open_ledger(survey, err)) {
+    if (!survey_open_ledger(survey, err) || !outdated_ask(survey, err)) {
         return false;
     }
+    it->planned = batch_planned(&survey->batch);
     batch_deinit(&survey->batch); /* it is given up, so nobody needs its topics */
     survey->in_doubt = false;
     return true;
@@ -89,6 +93,13 @@ static bool find_tables(struct restarting *it, struct err *err)
     return ok;
 }
 
+/* A partition that the topic no longer has is retired. */
+static bool is_of_read_topic(const void *arg, const struct survey_partition *partition)
+{
+    (void)arg;
+    return partition->is_named && partition->info != NULL && partition->info->partitions > 0;
+}
+
 static bool find_beginnings(struct restarting *it, struct err *err)
 {
     struct survey *survey = it->survey;
@@ -98,14 +109,13 @@ static bool find_beginnings(struct restarting *it, struct err *err)
 
     for (size_t i = 0; i < config->input_topics.count; i++) {
         const char *topic = config->input_topics.items[i];
-        int32_t partitions = survey_partitions(survey, SIDE_INPUTS, topic);
-        int32_t before = (int32_t)ledger_inputs_count(&survey->inputs, topic);
 
-        if (partitions > 0 && partitions < before) {
-            return survey_refuse_partitions(survey, topic, before, err);
+        if (survey_partitions(survey, SIDE_INPUTS, topic) > 0 &&
+            !survey_check_partitions(survey, topic, err)) {
+            return false;
         }
     }
-    survey_keep(survey, SIDE_INPUTS, survey_is_read, NULL);
+    survey_keep(survey, SIDE_INPUTS, is_of_read_topic, NULL);
     survey->time_ms = config->start_ms;
     if (!survey_ask_log(survey, SIDE_INPUTS, first, err) ||
         !survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err)) {
@@ -247,16 +257,26 @@ static bool count_outputs(struct survey *survey, int64_t *records_out, struct er
     return true;
 }
 
-static bool tell_outputs(struct survey *survey, struct err *err)
+/* *has_out: they have records. */
+static bool tell_outputs(struct survey *survey, bool *has_out, struct err *err)
 {
-    bool is_new = ledger_identity(survey->ledger)->batch == 0;
     struct ledger_figures figures = {0};
+    int64_t followed_ms = 0;
+    bool is_new;
     char number[NUMBER_SIZE];
 
     if (!ledger_figures(survey->ledger, &figures, err) ||
-        (is_new && !count_outputs(survey, &figures.outputs, err))) {
+        !ledger_followed_when(survey->ledger, &followed_ms, err)) {
         return false;
     }
+    /* The ledger's totals lack what other ledgers have sent. */
+    is_new = ledger_identity(survey->ledger)->batch == 0 || followed_ms > 0 ||
+             survey->outdated.signs != 0;
+    figures.outputs = is_new ? 0 : figures.outputs;
+    if (is_new && !count_outputs(survey, &figures.outputs, err)) {
+        return false;
+    }
+    *has_out = figures.outputs > 0;
     if (figures.outputs > 0) {
         answer_add(&survey->answer,
                    "The output topics keep %s %s records%s. What the job sends again is there "
@@ -265,6 +285,84 @@ static bool tell_outputs(struct survey *survey, struct err *err)
                    is_new ? "" : " that the job has sent");
     }
     return true;
+}
+
+/* The effects of earlier records are gone: those that the job doesn't read again are lost. */
+static bool are_effects_gone(const struct restarting *it)
+{
+    const struct survey *survey = it->survey;
+    const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
+    bool are_gone = it->tables.count > 0 || survey->database.verdict == ROWS_BEHIND;
+
+    for (size_t i = 0; i < outputs->count; i++) {
+        are_gone |= outputs->items[i].is_other && !outputs->items[i].is_error;
+    }
+    return are_gone;
+}
+
+/* `keeps`: outputs or database have records. */
+static bool count_records(const struct restarting *it, bool keeps, struct err *err)
+{
+    struct survey *survey = it->survey;
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    struct answer *answer = &survey->answer;
+    const bool is_new = ledger_identity(survey->ledger)->batch == 0;
+    const bool knows_ends =
+        !is_new && survey->outdated.signs == 0 && !survey->outdated.is_uncounted;
+    const bool are_gone = are_effects_gone(it);
+
+    if (!survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < inputs->count; i++) {
+        const struct survey_partition *partition = &inputs->items[i];
+        const struct ledger_input *input = is_new || partition->is_other ? NULL : partition->input;
+        int64_t next = input == NULL ? 0 : input->next_offset;
+        struct ledger_beginning began = {0};
+
+        if (input != NULL && are_gone && !ledger_input_began(survey->ledger, input, &began, err)) {
+            return false;
+        }
+        if (partition->to > (are_gone ? 0 : next)) {
+            answer_add(answer,
+                       "%s[%d] begins at offset %" PRId64 ": the job doesn't read earlier records.",
+                       partition->topic, (int)partition->partition, partition->to);
+            answer_count_add(&answer->lost, partition->to - (are_gone ? 0 : next));
+        }
+        answer->lost.is_unknown |= partition->is_other || began.after_batch > 0;
+        if (keeps) {
+            answer_count_add(&answer->duplicated,
+                             (knows_ends ? next : partition->log[OFFSET_LOG_END]) - partition->to);
+        }
+        if (partition->partition == 0 && (partition->is_other || is_new)) {
+            answer_add(answer, "%s%s was created again, %s.", is_new ? "If " : "", partition->topic,
+                       is_new ? "which a new ledger can't tell, the old topic's records aren't read"
+                              : "so the old topic's records aren't read");
+            answer->lost.is_unknown = true;
+        }
+    }
+    answer_count_add(&answer->duplicated, keeps && knows_ends ? it->planned : 0);
+    return true;
+}
+
+/* The job's row knows the topics' ids, also if the ledger is lost, or newer than the database. */
+static bool tell_old_rows(struct survey *survey, struct err *err)
+{
+    struct ledger_inputs then = {0};
+    bool ok = survey->database_admin == NULL ||
+              database_admin_read_inputs(survey->database_admin, &survey->database, &then, err);
+
+    for (size_t i = 0; ok && i < then.count; i++) {
+        const struct ledger_input *input = &then.items[i];
+        const struct survey_partition *today = survey_find(survey, SIDE_INPUTS, input->topic, 0);
+
+        if (input->partition == 0 && today != NULL &&
+            strcmp(input->topic_id, survey_topic_id(today)) != 0) {
+            old_rows_warn(survey, input->topic);
+        }
+    }
+    ledger_inputs_deinit(&then);
+    return ok;
 }
 
 /* ---- doing it ---- */
@@ -365,6 +463,7 @@ static bool begin_anew(struct restarting *it, struct err *err)
 static bool restart_job(struct survey *survey, struct err *err)
 {
     struct restarting it = {.survey = survey};
+    bool has_records = false;
     bool ok = survey_refuse_shared(survey, err) && open_ledger(&it, err) &&
               survey_ask_topics(survey, err) && find_beginnings(&it, err) &&
               find_tables(&it, err) && survey_ask_database(survey, false, err);
@@ -373,7 +472,9 @@ static bool restart_job(struct survey *survey, struct err *err)
         tell_ledger(&it);
         tell_inputs_and_tables(&it);
         tell_unnamed_inputs(survey);
-        ok = tell_outputs(survey, err) && (it.is_lost || survey_tell_unsent(survey, 0, err)) &&
+        ok = tell_outputs(survey, &has_records, err) && tell_old_rows(survey, err) &&
+             count_records(&it, has_records || survey->database.found.written.batch > 0, err) &&
+             (it.is_lost || survey_tell_unsent(survey, 0, err)) &&
              (!survey->line.yes || begin_anew(&it, err));
     }
     filled_tables_deinit(&it.tables);

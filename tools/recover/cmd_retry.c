@@ -16,6 +16,7 @@
  *
  * A ledger that was rebuilt or restored may not know what was retried (D5, the state beside the
  * offsets). Such records are left out, unless a person says that their rows are missing. */
+#include "recover/old_rows.h"
 #include "recover/shared_database.h"
 
 #include "base/advice.h"
@@ -522,6 +523,7 @@ static bool retry_records(struct survey *survey, struct err *err)
             "against an older one of its millisecond. So it is with a row in which these "
             "columns are NULL, since they were added later. If that can happen, choose records "
             "with --record; for a copy of a database, repair is the safer command.");
+        ok = old_rows_warn_of_retry(survey, err);
     }
     return ok;
 }

@@ -19,6 +19,7 @@
  * large). */
 #include "recover/jump.h"
 #include "recover/moved_inputs.h"
+#include "recover/outdated.h"
 
 #include "base/advice.h"
 #include "base/mem.h"
@@ -157,6 +158,11 @@ static bool limit_targets(struct survey *survey, int64_t *offsets_out, struct er
             answer_add(&survey->answer, "%s[%d] can't go back, as those records are deleted",
                        partition->topic, (int)partition->partition);
         }
+        if (survey->database.verdict == ROWS_BEHIND) {
+            int64_t next = partition->input->next_offset;
+
+            answer_count_add(&survey->answer.lost, (start < next ? start : next) - partition->to);
+        }
         partition->to = is_deleted ? start : partition->to;
         if (goes_back(NULL, partition)) {
             answer_add(&survey->answer, "%s[%d] goes back from offset %" PRId64 " to %" PRId64 "%s",
@@ -288,10 +294,43 @@ static bool put_targets(struct survey *survey, struct err *err)
     return ledger_finish(survey->ledger, ok, err);
 }
 
+/* `offsets`: how far the inputs go back in all. */
+static void tell_effect(struct survey *survey, int64_t offsets)
+{
+    const struct database_progress *database = &survey->database;
+    /* Tables may have been restored without the job's row. */
+    bool may_have_rows =
+        survey->line.to_batch == 1 || survey->line.to_batch <= database->found.written.batch;
+    char number[NUMBER_SIZE];
+
+    if (survey->partitions[SIDE_INPUTS].count == 0) {
+        answer_add(&survey->answer, "%s",
+                   survey->answer.text == NULL ? "The job isn't beyond that."
+                                               : "No record is sent again.");
+        return;
+    }
+    outdated_tell(survey);
+    if (survey->line.to_cut) {
+        answer_add(&survey->answer,
+                   "The records there are others than those that the job had read.");
+        survey->answer.lost.is_unknown = true;
+        return;
+    }
+    answer_add(&survey->answer, "Up to %s records are sent again. What is in the outputs stays.",
+               text_number(offsets + outdated_count(survey), number));
+    if (database->fills_only_database && may_have_rows) {
+        answer_add(
+            &survey->answer,
+            "A table without a primary key gets duplicates of those rows that it still has.");
+    }
+    if (!database->fills_only_database || may_have_rows) {
+        answer_count_add(&survey->answer.duplicated, offsets);
+    }
+}
+
 bool run_rewind(struct survey *survey, struct err *err)
 {
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-    char number[NUMBER_SIZE];
     int64_t offsets;
     char *jump;
 
@@ -305,8 +344,8 @@ bool run_rewind(struct survey *survey, struct err *err)
         !choose_targets(survey, err)) {
         return false;
     }
-    if (any_goes_back(survey)) {
-        moved_inputs_warn_of_marks(survey);
+    if (any_goes_back(survey) && !outdated_ask(survey, err)) {
+        return false;
     }
     jump = find_jump(survey);
     if (jump != NULL) {
@@ -326,26 +365,7 @@ bool run_rewind(struct survey *survey, struct err *err)
     if (inputs->count > 0 && survey->line.yes && !put_targets(survey, err)) {
         return false;
     }
-    if (inputs->count == 0) {
-        answer_add(&survey->answer, "%s",
-                   survey->answer.text == NULL ? "The job isn't beyond that."
-                                               : "No record is sent again.");
-    } else if (survey->line.to_cut) {
-        answer_add(&survey->answer,
-                   "The records there are others than those that the job had read.");
-    } else {
-        answer_add(&survey->answer,
-                   "Up to %s records are sent again. What is in the outputs stays.",
-                   text_number(offsets, number));
-    }
-    /* Tables may have been restored without the job's row. */
-    if (inputs->count > 0 && survey->database.fills_only_database &&
-        (survey->line.to_batch == 1 ||
-         survey->line.to_batch <= survey->database.found.written.batch)) {
-        answer_add(
-            &survey->answer,
-            "A table without a primary key gets duplicates of those rows that it still has.");
-    }
+    tell_effect(survey, offsets);
     survey->must_decide = true;
     return true;
 }

@@ -6,9 +6,10 @@
  * on.bad.record=set-aside does with all such records (C1, the refused record). So nothing must be
  * known here of what was delivered, and a record that can be processed by then is.
  *
- * jump.c has --to, --to-time and --to-end. */
+ * jump.c has --to, --to-time and --to-end, and shared_marks.c a shared job without a ledger. */
 #include "recover/jump.h"
 #include "recover/shared_database.h"
+#include "recover/shared_marks.h"
 
 #include "base/advice.h"
 #include "ledger/ledger_refused.h"
@@ -161,8 +162,12 @@ static bool run_skip(struct survey *survey, struct err *err)
     if (config_shares_database(survey->config)) {
         return shared_skip(survey, err);
     }
-    if (!survey_open_ledger(survey, err)) {
+    if (!(survey->line.row_batch > 0 ? survey_open_ledger(survey, err)
+                                     : survey_open_ledger_if_any(survey, err))) {
         return false;
+    }
+    if (survey->ledger == NULL) {
+        return shared_marks_skip(survey, err);
     }
     return survey->line.row_batch > 0 ? skip_row(survey, err) : skip_record(survey, err);
 }

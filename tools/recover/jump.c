@@ -1,6 +1,7 @@
 /* Only the inputs' next offsets move, so all tables stay (I7, the jump):
  *
- *     ledger, database and marks checked → targets chosen → marks → the job's row → the ledger
+ *     is the ledger outdated? → targets chosen → a batch in doubt is given up
+ *     → marks → the job's row → the ledger
  *
  * The ledger comes last, so that the same command does the rest after a kill. Marks and row get the
  * offsets of all inputs: a killed command with other targets may have changed any of them. */
@@ -11,6 +12,8 @@
 #include "base/mem.h"
 #include "base/strbuf.h"
 #include "recover/moved_inputs.h"
+#include "recover/outdated.h"
+#include "recover/unsent_batch.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -48,7 +51,7 @@ static bool jump_find_inputs(struct survey *survey, struct err *err)
             }
         }
     }
-    if (!survey_ask_topics(survey, err)) {
+    if (!survey_ask_topics(survey, err) || (survey->in_doubt && !unsent_batch_prove(survey, err))) {
         return false;
     }
     survey_keep(survey, SIDE_INPUTS, survey_is_read, NULL);
@@ -210,6 +213,14 @@ static void jump_tell(struct survey *survey)
         answer_add(&survey->answer, "No record is skipped.");
         return;
     }
+    if (survey->in_doubt) {
+        answer_add(&survey->answer,
+                   "Nothing of batch %" PRId64 " has arrived, so it is given up. The job reads "
+                   "again what of it isn't skipped.",
+                   survey->batch.number);
+    }
+    outdated_tell(survey);
+    answer_count_add(&survey->answer.lost, offsets);
     answer_add(&survey->answer,
                "Up to %s records are given up, without dead letters. What is in the %s stays.",
                text_number(offsets, number), survey->stages_batches ? "tables" : "outputs");
@@ -267,8 +278,12 @@ static bool jump_write_ledger(const struct survey *survey, struct err *err)
 
 static bool jump_write(struct survey *survey, struct err *err)
 {
-    const struct mark_text mark = survey_mark(survey);
+    struct mark_text mark;
 
+    if (survey->in_doubt && !unsent_batch_give_up(survey, err)) {
+        return false;
+    }
+    mark = survey_mark(survey);
     if (!survey_write_marks(survey, &mark, err)) {
         return false;
     }
@@ -283,9 +298,9 @@ static bool jump_write(struct survey *survey, struct err *err)
 bool jump_run(struct survey *survey, struct err *err)
 {
     if (!survey_refuse_shared(survey, err) || !survey_open_ledger(survey, err) ||
-        !moved_inputs_check_settled(survey, err) || !survey_ask_database(survey, false, err) ||
-        !survey_ask_sql(survey, err) || !survey_check_database(survey, err) ||
-        !jump_find_inputs(survey, err) || !moved_inputs_check_marks(survey, err) ||
+        !survey_ask_database(survey, false, err) || !survey_ask_sql(survey, err) ||
+        !survey_check_database(survey, err) || !outdated_ask(survey, err) ||
+        !outdated_check(survey, OUTDATED_BY_GROUP, err) || !jump_find_inputs(survey, err) ||
         !jump_choose_targets(survey, err)) {
         return false;
     }

@@ -30,14 +30,15 @@ static bool refuse_missing(const struct survey *survey, const struct survey_part
 static bool judge_output(const struct survey *survey, struct survey_partition *partition,
                          bool is_other, const struct ledger_loss *stored, struct err *err)
 {
-    if (partition->output == NULL) {
+    /* A member stores an output's row with its first batch there, and may meet a loss before. */
+    if (partition->output == NULL && stored == NULL) {
         return true;
     }
     if (!is_other && !partition->is_there) {
         return stored == NULL || refuse_missing(survey, partition, err);
     }
     partition->from = is_other ? 0 : partition->log[OFFSET_LOG_END];
-    partition->until = partition->output->next_offset;
+    partition->until = partition->output == NULL ? 0 : partition->output->next_offset;
     if (stored != NULL) {
         partition->from =
             stored->found_offset < partition->from ? stored->found_offset : partition->from;

@@ -5,10 +5,8 @@
 #include "base/advice.h"
 #include "base/mem.h"
 #include "ledger/ledger_edit.h"
-#include "protocol/takeover.h"
 
 #include <inttypes.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* ---- what a person wants ---- */
@@ -43,54 +41,6 @@ bool moved_inputs_keep_read(struct survey *survey, struct err *err)
         }
     }
     return true;
-}
-
-bool moved_inputs_check_marks(struct survey *survey, struct err *err)
-{
-    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-    const struct ledger_identity *identity = ledger_identity(survey->ledger);
-    const struct verdict_self self = {.uuid = identity->uuid,
-                                      .settled = identity->settled,
-                                      .in_doubt = survey->in_doubt ? survey->batch.number : 0};
-
-    if (!survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err)) {
-        return false;
-    }
-    for (size_t i = 0; i < inputs->count; i++) {
-        const struct group_offset *mark = &inputs->items[i].mark;
-        struct takeover_offset found = {.offset = mark->offset, .ours = true, .text = mark->text};
-
-        if (!mark->ours) {
-            continue;
-        }
-        if (mark->text.hold != MARK_ALONE) {
-            return err_set(err, ERR_DECISION, 0,
-                           "several processes have shared this job: set group.share = true here, "
-                           "too. How one goes on alone: oncesink-sharing(7)");
-        }
-        if (!ledger_knows_incarnation(survey->ledger, mark->text.incarnation,
-                                      &found.incarnation_known, err)) {
-            return false;
-        }
-        if (takeover_judge(&self, false, &found) > TAKEOVER_MOVED) {
-            return err_set(err, ERR_DECISION, 0,
-                           "the ledger is stale, or isn't the job's: group '%s' has a mark at "
-                           "%s[%d] that this ledger hasn't written. Fix that first: %s",
-                           survey->config->group_id, mark->topic, (int)mark->partition,
-                           advice_command("reconcile").text);
-        }
-    }
-    return true;
-}
-
-void moved_inputs_warn_of_marks(struct survey *survey)
-{
-    struct err why;
-
-    if (!moved_inputs_check_marks(survey, &why)) {
-        fprintf(stderr, "warning: this may send more or fewer records than it says: %s\n",
-                why.text);
-    }
 }
 
 bool moved_inputs_choose(struct survey *survey, struct err *err)
@@ -243,6 +193,9 @@ bool moved_inputs_put(const struct survey *survey, struct err *err)
         if (ok && partition->is_other) {
             ok = ledger_input_put_began(survey->ledger, partition->topic, partition->partition,
                                         partition->to, err);
+        }
+        if (ok && !partition->is_there) {
+            ok = ledger_input_retire(survey->ledger, partition->topic, partition->partition, err);
         }
     }
     return ok;

@@ -12,13 +12,6 @@ MUST_CHECK bool moved_inputs_check_settled(const struct survey *survey, struct e
  * topic now. */
 MUST_CHECK bool moved_inputs_keep_read(struct survey *survey, struct err *err);
 
-/* ERR_DECISION: the group's marks show that another process has gone on, or that the job is shared.
- * Our marks would hide that from the next start. */
-MUST_CHECK bool moved_inputs_check_marks(struct survey *survey, struct err *err);
-
-/* The same as a warning on standard error. */
-void moved_inputs_warn_of_marks(struct survey *survey);
-
 /* Sets each `to` as --to or --to-time says, else to the job's next offset. ERR_USAGE: --to names
  * another partition. */
 MUST_CHECK bool moved_inputs_choose(struct survey *survey, struct err *err);
@@ -29,7 +22,8 @@ MUST_CHECK bool moved_inputs_choose(struct survey *survey, struct err *err);
 MUST_CHECK bool moved_inputs_find_cut(struct survey *survey, struct err *err);
 
 /* [txn] The job goes on with them at `to`. The batch in doubt doesn't read them any more: what it
- * has delivered of them stays, and isn't counted. A batch that read nothing else is settled. */
+ * has delivered of them stays, and isn't counted. A batch that read nothing else is settled. A
+ * partition that isn't there is retired. */
 MUST_CHECK bool moved_inputs_put(const struct survey *survey, struct err *err);
 
 #endif

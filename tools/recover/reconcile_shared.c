@@ -21,21 +21,16 @@
 
 #include "base/advice.h"
 #include "base/mem.h"
-#include "base/wait.h"
-#include "core/transaction.h"
 #include "kafka/record_headers.h"
 #include "kafka/route.h"
 #include "parts/members/last_copies.h"
 #include "recover/shared_database.h"
-#include "runtime/runtime.h"
+#include "recover/shared_marks.h"
 
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
-
-enum { MEMBERS_PAUSE_MS = 500 };
 
 /* ---- where the job was: the last record copied of each input that the survey has kept ---- */
 
@@ -231,13 +226,21 @@ static bool prove_copies(struct last_search *it, struct err *err)
             return last_copies_refuse(copy, err);
         }
         if (copy->proof == COPIES_UNPROVED) {
-            it->survey->must_decide = true;
+            it->survey->must_decide = it->survey->answer.lost.is_unknown = true;
             answer_add(
                 &it->survey->answer,
                 "%s[%" PRId32
                 "] no longer has the last record that was copied. That is harmless after "
                 "compaction. If the topic was deleted and created again, use forget instead.",
                 input->topic, input->partition);
+        }
+        if (copy->proof == COPIES_EXPIRED && input->mark.offset < 0 && input->input == NULL) {
+            answer_add(&it->survey->answer,
+                       "Retention has deleted the last record that was copied of %s[%" PRId32
+                       "]. If "
+                       "%s was created again, its first %" PRId64 " records are lost, too.",
+                       input->topic, input->partition, input->topic, copy->next);
+            it->survey->answer.lost.is_unknown = true;
         }
         input->to = copy->next;
         if (input->to < 0 && input->input != NULL && !input->is_other) {
@@ -280,67 +283,6 @@ static bool find_last_copied(struct survey *survey, char **doubts, struct err *e
     return ok;
 }
 
-/* ---- the group ---- */
-
-/* A process that has stopped or died stays in the group until its session ends. */
-static bool await_empty_group(const struct survey *survey, struct err *err)
-{
-    const char *group = survey->config->group_id;
-    struct err trouble;
-    struct wait wait;
-    size_t count;
-
-    wait_init(&wait, &survey->patience);
-    while (survey_ask_members(survey, SIDE_INPUTS, group, &count, err)) {
-        if (count == 0) {
-            return true;
-        }
-        err_set(&trouble, ERR_TEMPORARY, 0,
-                "%zu processes are in group '%s': stop them all, then try again", count, group);
-        if (!wait_pause(&wait, MEMBERS_PAUSE_MS, &trouble)) {
-            *err = trouble;
-            return false;
-        }
-    }
-    return false;
-}
-
-static bool end_transaction(const struct survey *survey, const char *uuid, struct err *err)
-{
-    const struct runtime runtime = {.config = survey->config};
-    char *id = runtime_member_id(&runtime, uuid);
-    bool ok = transaction_end_of(survey->config, id, &survey->patience, err);
-
-    free(id);
-    return ok;
-}
-
-static bool is_held_mark(const struct group_offset *mark)
-{
-    return mark->ours && mark->text.hold == MARK_HELD;
-}
-
-/* What a killed process has left open would have to be waited for, for transaction.timeout.ms. If
- * somebody has written over all its marks, and its ledger is elsewhere, it still is. */
-static bool end_transactions(const struct survey *survey, struct err *err)
-{
-    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-    const char *ours = survey->ledger == NULL ? "" : ledger_identity(survey->ledger)->uuid;
-    bool ok = survey->ledger == NULL || end_transaction(survey, ours, err);
-
-    for (size_t i = 0; ok && i < inputs->count; i++) {
-        const struct group_offset *mark = &inputs->items[i].mark;
-        bool is_new = is_held_mark(mark) && strcmp(mark->text.uuid, ours) != 0;
-
-        for (size_t j = 0; is_new && j < i; j++) {
-            is_new = !is_held_mark(&inputs->items[j].mark) ||
-                     strcmp(inputs->items[j].mark.text.uuid, mark->text.uuid) != 0;
-        }
-        ok = !is_new || end_transaction(survey, mark->text.uuid, err);
-    }
-    return ok;
-}
-
 /* ---- the command ---- */
 
 /* An offset without a mark. Also one that isn't there, for --to-last-copied and for a SQL job. */
@@ -377,12 +319,16 @@ static void tell_input(const struct survey_partition *partition, const char *unt
         snprintf(now, sizeof(now), "somebody has set its offset to %" PRId64,
                  partition->mark.offset);
     }
+    /* Nobody has asked where the job was. */
+    answer->lost.is_unknown |= !last_copied;
+    answer->duplicated.is_unknown |= !last_copied;
     if (!last_copied && partition->mark.offset < 0) {
         answer_add(answer,
                    "%s[%" PRId32 "]: %s. The job begins at %" PRId64
                    ", by auto.offset.reset. If it "
-                   "has read this partition before, records come twice or are skipped.",
-                   partition->topic, partition->partition, now, partition->to);
+                   "has read this partition before, records come twice or are skipped. If %s was "
+                   "created again, the old topic's unread records are lost.",
+                   partition->topic, partition->partition, now, partition->to, partition->topic);
     } else if (!last_copied) {
         answer_add(answer, "%s[%" PRId32 "]: %s, and the job goes on there.", partition->topic,
                    partition->partition, now);
@@ -441,21 +387,9 @@ static bool choose_offsets(struct survey *survey, bool is_new, size_t *count_out
     return ok;
 }
 
-/* The mark of a partition that this machine's process has given up. */
 static bool write_marks(struct survey *survey, size_t count, struct err *err)
 {
-    struct mark_text mark = {.delivery = DELIVERY_TRANSACTIONAL, .hold = MARK_FREE};
-
-    memset(mark.uuid, '0', UUID_SIZE - 1);
-    memset(mark.incarnation, '0', INCARNATION_SIZE - 1);
-    if (survey->ledger != NULL && ledger_identity(survey->ledger)->incarnation[0] != '\0') {
-        const struct ledger_identity *identity = ledger_identity(survey->ledger);
-
-        memcpy(mark.uuid, identity->uuid, UUID_SIZE);
-        memcpy(mark.incarnation, identity->incarnation, INCARNATION_SIZE);
-        mark.batch = identity->settled;
-    }
-    return survey_write_marks(survey, &mark, err) &&
+    return shared_marks_write(survey, err) &&
            (survey->ledger == NULL ||
             ledger_event(survey->ledger, EVENT_OPERATOR, 0, survey_wall_ms(), err,
                          "the job goes on at %zu offsets of its group that had no mark", count));
@@ -477,23 +411,17 @@ static bool refuse_untold(const struct survey *survey, size_t untold, bool is_do
 /* A lost ledger loses nothing here. */
 static bool find_marks(struct survey *survey, struct err *err)
 {
-    const char *path = survey->config->ledger_path;
     /* The database's offsets must not move under a member. */
     bool needs_rest =
         survey->line.to_last_copied || (survey->line.yes && config_shares_database(survey->config));
 
     survey->takes_others = true;
-    if (!command_line_finds(path, err) ||
-        (access(path, F_OK) == 0 && !survey_open_ledger(survey, err)) ||
-        !survey_ask_topics(survey, err) || (needs_rest && !await_empty_group(survey, err))) {
+    if (!survey_open_ledger_if_any(survey, err) || !survey_ask_topics(survey, err)) {
         return false;
     }
     survey_keep(survey, SIDE_INPUTS, survey_is_read, NULL);
-    if (!survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err) ||
-        (needs_rest && !end_transactions(survey, err))) {
-        return false;
-    }
-    return true;
+    return needs_rest ? shared_marks_ask_at_rest(survey, err)
+                      : survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err);
 }
 
 bool reconcile_shared(struct survey *survey, struct err *err)
@@ -576,6 +504,7 @@ bool reconcile_shared_forget(struct survey *survey, bool *is_old_out, struct err
             copy->proof == COPIES_SAME ? copy->next : inputs->items[i].log[OFFSET_LOG_START];
     }
     last_search_deinit(&it);
-    return ok && (!*is_old_out || !survey->line.yes ||
-                  (await_empty_group(survey, err) && write_marks(survey, inputs->count, err)));
+    return ok &&
+           (!*is_old_out || !survey->line.yes ||
+            (shared_marks_await_rest(survey, err) && write_marks(survey, inputs->count, err)));
 }

@@ -174,6 +174,7 @@ static void judge_unsure(struct replay *replay, size_t index)
                             "records will be missing: the offsets of those batches aren't sent."
                           : "Perhaps it was created again, or truncated. The offsets of those "
                             "batches are sent again, which may duplicate records.");
+        (trusts ? &survey->answer.lost : &survey->answer.duplicated)->is_unknown = true;
     }
 }
 

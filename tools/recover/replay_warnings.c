@@ -11,8 +11,9 @@ static bool begins_topic(const struct survey_side *side, size_t index)
     return index == 0 || strcmp(side->items[index].topic, side->items[index - 1].topic) != 0;
 }
 
-/* Offsets that the job may have copied, before and after those that are looked through. */
-static void warn_of_offsets(const struct replay *replay, size_t index)
+/* Offsets that the job may have copied, before and after those that are looked through.
+ * `has_followed`: other ledgers have worked for the job. */
+static void warn_of_offsets(const struct replay *replay, size_t index, bool has_followed)
 {
     struct survey *survey = replay->survey;
     const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
@@ -33,6 +34,7 @@ static void warn_of_offsets(const struct replay *replay, size_t index)
                    "What was copied before that isn't sent again. If it is still the same topic, "
                    "rewind --to sends that, with duplicates of what the outputs have.",
                    input->topic, (int)input->partition);
+        survey->answer.lost.is_unknown = true;
     } else if (has_none_left && began->offset > input->log[OFFSET_LOG_START]) {
         answer_add(&survey->answer,
                    "%s[%d] begins at offset %s in this ledger. If the job has copied earlier "
@@ -40,12 +42,17 @@ static void warn_of_offsets(const struct replay *replay, size_t index)
                    "this call doesn't send them.",
                    input->topic, (int)input->partition, text_number(began->offset, from));
     }
+    /* The ledger may be younger than the job, whose earlier records the input may lack, too. */
+    if (began->after_batch == 0 && has_none_left && has_followed) {
+        answer_count_add(&survey->answer.lost, began->offset);
+    }
     if (survey->config->group_share && input->mark.offset > until) {
         answer_add(&survey->answer,
                    "%s[%d] offsets %s to %s may still be missing: the group has passed them, but "
                    "this ledger hasn't. Repeat it with each ledger.",
                    input->topic, (int)input->partition, text_number(until, from),
                    text_number(input->mark.offset - 1, last));
+        answer_count_add(&survey->answer.lost, input->mark.offset - until);
     }
 }
 
@@ -68,6 +75,7 @@ static bool warn_of_settings(const struct replay *replay, const char *input,
                        "'%s' was once copied to '%s', but isn't now (input.topics, output.topic): "
                        "its records aren't sent again.",
                        input, output->topic);
+            survey->answer.lost.is_unknown = true;
         }
         return true;
     }
@@ -80,6 +88,7 @@ static bool warn_of_settings(const struct replay *replay, const char *input,
                    "of partitions. If the loss reaches back to that time, records may stay "
                    "missing, or be duplicated.",
                    input);
+        survey->answer.lost.is_unknown = survey->answer.duplicated.is_unknown = true;
     }
     return true;
 }
@@ -143,6 +152,8 @@ static void warn_of_duplicates(const struct replay *replay)
                 "settings give. If the job has copied them, this call may duplicate them, "
                 "and leave out others.",
                 outputs->items[o].topic);
+            replay->survey->answer.lost.is_unknown = true;
+            replay->survey->answer.duplicated.is_unknown = true;
         }
     }
 }
@@ -166,6 +177,7 @@ static void warn_of_newer_copies(const struct replay *replay)
                 "The job has gone on with the new '%s'. Records that are older than its copies "
                 "there aren't sent. audit names them; rewind --to sends them, with duplicates.",
                 output->topic);
+            replay->survey->answer.lost.is_unknown = true;
         }
     }
 }
@@ -174,7 +186,11 @@ bool replay_warn(const struct replay *replay, struct err *err)
 {
     const struct survey_side *inputs = &replay->survey->partitions[SIDE_INPUTS];
     const struct survey_side *outputs = &replay->survey->partitions[SIDE_OUTPUTS];
+    int64_t followed_ms = 0;
 
+    if (!ledger_followed_when(replay->survey->ledger, &followed_ms, err)) {
+        return false;
+    }
     for (size_t i = 0; i < inputs->count; i++) {
         for (size_t o = 0; begins_topic(inputs, i) && o < outputs->count; o++) {
             if (begins_topic(outputs, o) &&
@@ -182,7 +198,7 @@ bool replay_warn(const struct replay *replay, struct err *err)
                 return false;
             }
         }
-        warn_of_offsets(replay, i);
+        warn_of_offsets(replay, i, followed_ms > 0 || replay->survey->config->group_share);
     }
     warn_of_duplicates(replay);
     warn_of_newer_copies(replay);

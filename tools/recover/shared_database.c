@@ -1,6 +1,7 @@
 #include "recover/shared_database.h"
 
 #include "base/advice.h"
+#include "recover/old_rows.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -165,8 +166,6 @@ bool shared_forget(struct survey *survey, bool *is_old_out, struct err *err)
 {
     const struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
     const char *topic = survey->line.input;
-    struct shared_offsets firsts = {0};
-    bool ok;
 
     if (!survey_ask_shared(survey, err) || !survey_ask_topics(survey, err)) {
         return false;
@@ -183,18 +182,48 @@ bool shared_forget(struct survey *survey, bool *is_old_out, struct err *err)
             topic);
     }
     *is_old_out = rows_are_old(survey, survey_topic_id(&partitions->items[0]));
+    if (*is_old_out && !old_rows_check(survey, topic, err)) {
+        return false;
+    }
     if (!*is_old_out || !survey->line.yes) {
         return true;
     }
-    ok = survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err);
-    for (size_t i = 0; ok && i < partitions->count; i++) {
-        const struct shared_offset row =
-            row_at(&partitions->items[i], partitions->items[i].log[OFFSET_LOG_START]);
-
-        (void)shared_offsets_put(&firsts, &row);
+    if (!survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err)) {
+        return false;
     }
-    ok = ok && database_admin_move(survey->database_admin, &firsts, topic, err);
-    shared_offsets_deinit(&firsts);
+    for (size_t i = 0; i < partitions->count; i++) {
+        partitions->items[i].to = partitions->items[i].log[OFFSET_LOG_START];
+    }
+    return shared_move(survey, topic, err);
+}
+
+/* ---- accept-loss ---- */
+
+int64_t shared_next_offset(const struct survey *survey, const struct survey_partition *partition)
+{
+    const struct shared_offset *row =
+        shared_offsets_find(&survey->shared.offsets, partition->topic, partition->partition);
+
+    return row == NULL || shared_offset_is_of_other_topic(row, survey_topic_id(partition))
+               ? -1
+               : row->next_offset;
+}
+
+bool shared_move(struct survey *survey, const char *forgotten, struct err *err)
+{
+    const struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
+    struct shared_offsets rows = {0};
+    bool ok;
+
+    for (size_t i = 0; i < partitions->count; i++) {
+        const struct shared_offset row = row_at(&partitions->items[i], partitions->items[i].to);
+
+        if (row.next_offset >= 0) {
+            (void)shared_offsets_put(&rows, &row);
+        }
+    }
+    ok = database_admin_move(survey->database_admin, &rows, forgotten, err);
+    shared_offsets_deinit(&rows);
     return ok;
 }
 
@@ -232,6 +261,8 @@ static void reconcile_tell(struct survey *survey, const struct survey_partition 
 {
     const char *effect = "";
 
+    answer_count_add(&survey->answer.duplicated, was - next);
+    answer_count_add(&survey->answer.lost, next - was);
     if (next < was) {
         effect = " The records between are written again.";
     } else if (next > was) {

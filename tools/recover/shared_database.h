@@ -14,6 +14,13 @@ MUST_CHECK bool shared_skip(struct survey *survey, struct err *err);
  * they are replaced by the new topic's first ones. */
 MUST_CHECK bool shared_forget(struct survey *survey, bool *is_old_out, struct err *err);
 
+/* After survey_ask_shared: where the database goes on; −1 = it has no offset in today's topic. */
+int64_t shared_next_offset(const struct survey *survey, const struct survey_partition *partition);
+
+/* The database goes on at `to` of each input that has one. `forgotten`: as in
+ * database_admin_move. */
+MUST_CHECK bool shared_move(struct survey *survey, const char *forgotten, struct err *err);
+
 /* The inputs that are read have their marks. Says where those go on on which group and database
  * disagree, and counts them. With --yes it moves the database's offsets. The caller writes the
  * marks: each input's `to`. */

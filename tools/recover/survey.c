@@ -7,9 +7,11 @@
 #include "kafka/client_reaper.h"
 #include "ledger/ledger_edit.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 enum { PATIENCE_MS = 60000 };
 
@@ -36,6 +38,19 @@ static bool survey_open(struct survey *survey, struct err *err)
     return true;
 }
 
+void survey_forget(struct survey *survey)
+{
+    database_admin_free(survey->database_admin);
+    shared_offsets_deinit(&survey->shared.offsets);
+    ledger_inputs_deinit(&survey->outdated.ahead);
+    free(survey->old_tables);
+    free(survey->read_tables);
+    output_reader_free(survey->reader);
+    survey_forget_topics(survey);
+    survey_close_ledger(survey);
+    answer_reset(&survey->answer);
+}
+
 int survey_run(int argc, char **argv, const struct command_line_usage *usage,
                bool (*command)(struct survey *survey, struct err *err))
 {
@@ -48,17 +63,10 @@ int survey_run(int argc, char **argv, const struct command_line_usage *usage,
     if (ok && !survey.is_told) {
         answer_print(&survey.answer, &survey.line, survey.config, survey.nothing);
     }
-    database_admin_free(survey.database_admin);
-    shared_offsets_deinit(&survey.shared.offsets);
-    free(survey.old_tables);
-    free(survey.read_tables);
-    output_reader_free(survey.reader);
-    survey_forget_topics(&survey);
+    survey_forget(&survey);
     client_free_admins(survey.admin);
     client_reaper_wait();
-    survey_close_ledger(&survey);
     config_free(survey.config);
-    answer_reset(&survey.answer);
     free(survey.line.offsets);
     free(survey.line.tables);
     return ok ? survey.code : command_line_failed(&err);
@@ -113,6 +121,15 @@ bool survey_open_ledger(struct survey *survey, struct err *err)
            load_rows(survey, err);
 }
 
+bool survey_open_ledger_if_any(struct survey *survey, struct err *err)
+{
+    const char *path = survey->config->ledger_path;
+
+    return (survey->config->group_share && path[0] == '/' && access(path, F_OK) != 0 &&
+            errno == ENOENT) ||
+           survey_open_ledger(survey, err);
+}
+
 bool survey_read_ledger(struct survey *survey, struct err *err)
 {
     const char *path = survey->config->ledger_path;
@@ -152,4 +169,11 @@ const struct range *survey_range(const struct survey *survey, const char *topic,
     int64_t at = batch_find_range(&survey->batch, topic, partition);
 
     return at < 0 ? NULL : &survey->batch.ranges[at];
+}
+
+int64_t survey_settled_until(const struct survey *survey, const struct ledger_input *input)
+{
+    const struct range *range = survey_range(survey, input->topic, input->partition);
+
+    return range != NULL && survey->batch.is_staged ? range->from : input->next_offset;
 }

@@ -4,6 +4,7 @@
  *
  *     survey_run          the settings, and clients for both sides, which ask nothing yet
  *     survey_open_ledger  the ledger as its owner, with the batch in doubt
+ *     outdated_ask        has a newer ledger gone on? Before any change (outdated.h)
  *     survey_ask_database which batch output.database has
  *     survey_ask_topics   each partition that the ledger or the settings name
  *     survey_keep         only those that the command is about; the calls below ask for these
@@ -52,6 +53,19 @@ struct survey_side {
     size_t count;
 };
 
+/* What shows that another ledger has gone on. */
+enum { OUTDATED_BY_GROUP = 1, OUTDATED_BY_DATABASE = 2, OUTDATED_BY_OUTPUTS = 4 };
+
+struct outdated {
+    unsigned signs;             /* 0 = nothing does */
+    bool is_of_other_ledger;    /* … and that isn't a newer copy of this one */
+    bool is_uncounted;          /* nothing tells how far the job has come, or whether at all */
+    struct ledger_inputs ahead; /* next offsets up to which records may be delivered */
+    int64_t newer;              /* records of a SQL pipeline's later batches */
+    bool is_group_unasked;      /* `why` says what has failed */
+    struct err why;             /* with signs: for people, with the command that comes first */
+};
+
 struct survey {
     struct command_line line;
     struct config *config;
@@ -73,6 +87,9 @@ struct survey {
     struct ledger_inputs inputs;
     struct ledger_outputs outputs;
     struct ledger_skipped skipped; /* survey_ask_skipped */
+    struct outdated outdated;      /* outdated_ask */
+    bool needs_only_marks;         /* survey_ask_sql: as pipeline_needs_only_marks */
+    bool replaces_file;            /* a file at the ledger's path is damaged or unused */
 
     struct database_admin *database_admin; /* NULL = not asked, or the job has no database */
     struct database_progress database;     /* without one, it is ROWS_LEVEL */
@@ -98,6 +115,9 @@ struct survey {
 int survey_run(int argc, char **argv, const struct command_line_usage *usage,
                bool (*command)(struct survey *survey, struct err *err));
 
+/* Frees all that the survey has found, and closes the ledger. Settings and clients stay. */
+void survey_forget(struct survey *survey);
+
 /* ERR_DECISION: several processes share the job, so its group says where it goes on. */
 MUST_CHECK bool survey_refuse_shared(const struct survey *survey, struct err *err);
 
@@ -106,6 +126,10 @@ MUST_CHECK bool survey_refuse_shared(const struct survey *survey, struct err *er
 /* Opens it as its owner, or reads again what may have changed in it. Without --yes it can only be
  * read. ERR_LOCKED: the service runs; the text names the process. */
 MUST_CHECK bool survey_open_ledger(struct survey *survey, struct err *err);
+
+/* The same for a shared job, which needs no ledger: without the file, `ledger` stays NULL. But a
+ * relative path must lead to one, or the command may run in the wrong folder. */
+MUST_CHECK bool survey_open_ledger_if_any(struct survey *survey, struct err *err);
 
 /* Forgets all that it has told. */
 void survey_close_ledger(struct survey *survey);
@@ -124,6 +148,9 @@ int64_t survey_wall_ms(void);
 /* The range in which the batch in doubt reads the partition; NULL = it doesn't. */
 const struct range *survey_range(const struct survey *survey, const char *topic, int32_t partition);
 
+/* Where the input's settled batches end. A staged batch has moved its next offset further on. */
+int64_t survey_settled_until(const struct survey *survey, const struct ledger_input *input);
+
 /* ---- the database ---- */
 
 /* Does nothing without the setting, or in a shared job. `beside`: the service may run. Without a
@@ -133,7 +160,7 @@ MUST_CHECK bool survey_ask_database(struct survey *survey, bool beside, struct e
 /* Of a shared job with a database: fills `shared`. */
 MUST_CHECK bool survey_ask_shared(struct survey *survey, struct err *err);
 
-/* Sets database.fills_only_database and read_tables, by today's SQL. */
+/* Sets database.fills_only_database, needs_only_marks and read_tables, by today's SQL. */
 MUST_CHECK bool survey_ask_sql(struct survey *survey, struct err *err);
 
 /* Warns that the ledger deletes what later batches have set aside without a dead letter. */
@@ -191,9 +218,9 @@ MUST_CHECK bool survey_define(const struct survey *survey, struct definition *de
 bool survey_reaches(const struct definition *definition, const char *topic, int32_t partition,
                     const char *output, int32_t output_partition);
 
-/* ERR_DECISION: the input has fewer partitions than before. Returns false. */
-bool survey_refuse_partitions(const struct survey *survey, const char *topic, int32_t before,
-                              struct err *err);
+/* ERR_DECISION: the input has fewer partitions than the ledger knows, and isn't a new topic. */
+MUST_CHECK bool survey_check_partitions(const struct survey *survey, const char *topic,
+                                        struct err *err);
 
 /* The command that creates a missing output partition, with the others that the batch in doubt or
  * else the ledger has of its topic. A topic that is there keeps its records. Free it. */
@@ -259,8 +286,8 @@ MUST_CHECK bool survey_ask_marks(struct survey *survey, enum group_offsets_readi
 /* The mark of the ledger's last settled batch. */
 struct mark_text survey_mark(const struct survey *survey);
 
-/* Commits `to` of each input that has one to the job's group, with this mark. Unlike the service,
- * it doesn't look at the old marks, which may be wrong. */
+/* Commits `to` of each input that is there and has one to the job's group, with this mark. Unlike
+ * the service, it doesn't look at the old marks, which may be wrong. */
 MUST_CHECK bool survey_write_marks(struct survey *survey, const struct mark_text *mark,
                                    struct err *err);
 

@@ -293,7 +293,7 @@ bool survey_write_marks(struct survey *survey, const struct mark_text *mark, str
         const struct survey_partition *partition = &partitions->items[i];
         rd_kafka_topic_partition_t *to;
 
-        if (partition->to >= 0) {
+        if (partition->to >= 0 && partition->is_there) {
             to = rd_kafka_topic_partition_list_add(list, partition->topic, partition->partition);
             to->offset = partition->to;
             to->metadata = mem_text(text); /* freed with the list */

@@ -54,17 +54,22 @@ bool survey_ask_sql(struct survey *survey, struct err *err)
 {
     struct ledger *scratch = NULL;
     struct pipeline *pipeline = NULL;
-    bool ok = survey->config->database == NULL ||
-              (open_scratch(survey, &scratch, err) &&
-               pipeline_open(survey->config, scratch, 0, &pipeline, err));
+    const struct config *config = survey->config;
+    /* A ledger that is there may have tables that don't fit today's SQL. */
+    bool is_asked =
+        config->database != NULL || (survey->ledger == NULL && config->pipeline_sql != NULL &&
+                                     config->delivery == DELIVERY_TRANSACTIONAL);
+    bool ok = !is_asked || (open_scratch(survey, &scratch, err) &&
+                            pipeline_open(config, scratch, 0, &pipeline, err));
 
     survey->database.fills_only_database = pipeline != NULL && pipeline_is_for_database(pipeline);
+    survey->needs_only_marks = pipeline != NULL && pipeline_needs_only_marks(config, pipeline);
     free(survey->read_tables);
     survey->read_tables =
         pipeline == NULL || pipeline->sql == NULL ? NULL : user_sql_read_tables(pipeline->sql);
     pipeline_close(pipeline);
     ledger_close(scratch);
-    return ok;
+    return ok || config->database == NULL; /* SQL that needs a lost table doesn't compile */
 }
 
 bool survey_tell_unsent(struct survey *survey, int64_t after_batch, struct err *err)

@@ -300,12 +300,23 @@ bool survey_reaches(const struct definition *definition, const char *topic, int3
                 output_partition);
 }
 
-bool survey_refuse_partitions(const struct survey *survey, const char *topic, int32_t before,
-                              struct err *err)
+bool survey_check_partitions(const struct survey *survey, const char *topic, struct err *err)
 {
+    const struct topic_info *info = topic_sides_find(&survey->metadata, SIDE_INPUTS, topic);
     int32_t partitions = survey_partitions(survey, SIDE_INPUTS, topic);
-    char *command = config_tools_partitions(survey->config, SIDE_INPUTS, topic, partitions, before);
+    int32_t before = (int32_t)ledger_inputs_count(&survey->inputs, topic);
+    int64_t last = ledger_inputs_find(&survey->inputs, topic, before - 1);
+    char *command;
 
+    if (partitions >= before || last < 0) {
+        return true;
+    }
+    /* With the same id, a broker doesn't know of added partitions yet. */
+    if (partitions > 0 && (info->topic_id[0] == '\0' ||
+                           strcmp(info->topic_id, survey->inputs.items[last].topic_id) != 0)) {
+        return true;
+    }
+    command = config_tools_partitions(survey->config, SIDE_INPUTS, topic, partitions, before);
     err_set(err, ERR_DECISION, 0,
             "'%s' has %" PRId32 " partitions, and had %" PRId32 ". Create them, then try again: %s",
             topic, partitions, before, command);

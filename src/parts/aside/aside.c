@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/wait.h"
 #include "core/delivery_producer.h"
+#include "core/keeper.h"
 #include "core/topics_outputs.h"
 #include "kafka/list_offsets.h"
 #include "kafka/record_headers.h"
@@ -172,6 +173,7 @@ static bool check_given_up(const struct refused *refused, const struct definitio
     const struct ledger_record record = {.topic = input->topic,
                                          .partition = refused->message->partition,
                                          .offset = refused->message->offset};
+    struct range *range = &refused->delivery->active->plan.ranges[refused->range];
     bool skipped;
     char *advice;
 
@@ -180,6 +182,13 @@ static bool check_given_up(const struct refused *refused, const struct definitio
     }
     if (skipped) {
         return true;
+    }
+    /* G13, up to the bad record. The new producer sends what is left of the shorter range. */
+    if (refused->delivery->topics->keeper->shares_inputs && record.offset > range->from) {
+        range->until = record.offset;
+        return err_set(err, ERR_PRODUCER, 0,
+                       "the batch ends before '%s'[%d] offset %" PRId64 ", which is refused",
+                       record.topic, (int)record.partition, record.offset);
     }
     advice = refusal_advice(runtime->config, runtime->identity->codec,
                             definition->outputs[input->output].topic, refused->reason->cause,

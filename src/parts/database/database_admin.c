@@ -324,6 +324,17 @@ bool database_admin_may_read(struct database_admin *admin, const struct table_de
     return postgres_lookup_may_read(admin->postgres, def, may_out, err);
 }
 
+bool database_admin_has_rows(struct database_admin *admin, const struct table_def *def,
+                             const char *where, bool *has_out, struct err *err)
+{
+    bool ok =
+        postgres_run(admin->postgres,
+                     mem_print("SELECT EXISTS (SELECT FROM %s WHERE %s)", def->name, where), err);
+
+    *has_out = ok && postgres_is_true(admin->postgres, 0, 0);
+    return ok;
+}
+
 bool database_admin_find_ahead(struct database_admin *admin, const struct target *target,
                                const struct shared_offsets *next, char **warning_out,
                                struct err *err)

@@ -135,7 +135,7 @@ MUST_CHECK bool database_admin_find_types(struct database_admin *admin, struct t
 MUST_CHECK bool database_admin_try_create(struct database_admin *admin, const struct target *target,
                                           const char *statement, struct err *err);
 
-/* ---- for --check=rows, which only reads ---- */
+/* ---- for --check=rows and forget, which only read ---- */
 
 /* In place of database_admin_ask: connects, and defines the tables of `pipeline`. */
 MUST_CHECK bool database_admin_load_tables(struct database_admin *admin, struct pipeline *pipeline,
@@ -144,6 +144,10 @@ MUST_CHECK bool database_admin_load_tables(struct database_admin *admin, struct 
 /* As postgres_lookup_may_read. */
 MUST_CHECK bool database_admin_may_read(struct database_admin *admin, const struct table_def *def,
                                         bool *may_out, struct err *err);
+
+/* *has_out: the SQL `where` is true for some row of the table. */
+MUST_CHECK bool database_admin_has_rows(struct database_admin *admin, const struct table_def *def,
+                                        const char *where, bool *has_out, struct err *err);
 
 /* As postgres_job_find_ahead, for a table that exists. */
 MUST_CHECK bool database_admin_find_ahead(struct database_admin *admin, const struct target *target,

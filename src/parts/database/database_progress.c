@@ -48,8 +48,7 @@ bool database_progress_ask(struct database_progress *progress, struct postgres *
     return true;
 }
 
-/* The command that writes the missing rows again, for the end of the message; the caller frees
- * it. */
+/* The command that writes the missing rows again, for the message; the caller frees it. */
 static char *progress_advise_rewrite(const struct database_progress *progress,
                                      const struct ledger *ledger)
 {
@@ -69,20 +68,22 @@ static char *progress_advise_rewrite(const struct database_progress *progress,
 static bool progress_refuse_behind(const struct database_progress *progress, struct ledger *ledger,
                                    const char *name, struct err *err)
 {
-    char *offsets;
+    char *offsets = NULL;
     char *again;
 
-    if (!ledger_database_offsets(ledger, progress->found.written.batch, &offsets, err)) {
+    /* The ranges of only some of those batches would tell of too few records. */
+    if (progress->found.written.batch >= ledger_identity(ledger)->pruned &&
+        !ledger_database_offsets(ledger, progress->found.written.batch, &offsets, err)) {
         return false;
     }
     again = progress_advise_rewrite(progress, ledger);
     err_set(err, ERR_DECISION, 0,
             "the database %s lacks the rows of the batches %" PRId64 " to %" PRId64
             " (%s): it was restored, has failed over without its last commits, or is another one. "
-            "Restore it to a later moment; or go on without them: %s%s",
+            "Restore it to a later moment%s; or go on without them: %s",
             name, progress->found.written.batch + 1, progress->written.batch,
-            offsets == NULL ? "their offsets aren't kept" : offsets,
-            advice_command("accept-loss").text, again);
+            offsets == NULL ? "their offsets aren't kept" : offsets, again,
+            advice_command("accept-loss").text);
     free(again);
     free(offsets);
     return false;

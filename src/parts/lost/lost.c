@@ -59,12 +59,11 @@ void lost_warn(const struct topics *topics)
 static bool lost_tell(const struct topics *topics, const struct ledger_loss *loss, struct err *err)
 {
     const struct config *config = topics->runtime->config;
-    bool can_replay = !config_kind(config)->keeps_state;
+    bool can_replay = !config_kind(config)->keeps_state && config->provenance == PROVENANCE_HEADERS;
     const char *cause = "truncated by an unclean leader election, or deleted and created again";
     char now[64] = "was emptied";
 
     if (loss->is_aborted) {
-        can_replay &= config->provenance == PROVENANCE_HEADERS;
         cause =
             "brokers have skipped their commit marker, KAFKA-20734, or a person has aborted them";
         snprintf(now, sizeof(now), "the last of them are aborted");
@@ -73,10 +72,11 @@ static bool lost_tell(const struct topics *topics, const struct ledger_loss *los
     }
     return err_set(err, ERR_DECISION, 0,
                    "output '%s'[%d] has lost records: it had them up to offset %" PRId64
-                   ", and %s (%s). To go on without them: %s%s%s",
+                   ", and %s (%s). %s%s%sTo go on without them: %s",
                    loss->topic, (int)loss->partition, loss->known_offset - 1, now, cause,
-                   advice_command("accept-loss").text, can_replay ? "; to send them again: " : "",
-                   can_replay ? advice_command("replay").text : "");
+                   can_replay ? "To send again what the inputs still have: " : "",
+                   can_replay ? advice_command("replay --accept-loss").text : "",
+                   can_replay ? ". " : "", advice_command("accept-loss").text);
 }
 
 static bool lost_store(const struct topics *topics, const char *topic, struct ledger_loss *loss,

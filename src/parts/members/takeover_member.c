@@ -191,7 +191,8 @@ static bool find_start_offsets(struct takeover_run *run, struct err *err)
     struct err why;
     bool ok = recovery->database != NULL
                   ? database_acquire(recovery->database, run->items, run->count, err)
-                  : start_offsets_find(recovery, run->items, run->inputs, run->count, err);
+                  : start_offsets_warn_of_outputs(recovery, run->items, run->count, err) &&
+                        start_offsets_find(recovery, run->items, run->inputs, run->count, err);
 
     if (ok && runtime->config->start_group != NULL &&
         start_group_is_ahead(runtime->admin[SIDE_INPUTS], runtime->config, run->items, run->count,

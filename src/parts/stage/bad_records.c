@@ -154,7 +154,7 @@ char *bad_records_advice(const struct batch_run *run, size_t record)
 }
 
 /* May the record be set aside? The settings allow that, or oncesink-recover skip does. */
-static bool look_whether_allowed(struct ledger *ledger, const struct batch_run *run, size_t record,
+static bool look_whether_allowed(struct ledger *ledger, struct batch_run *run, size_t record,
                                  bool *allowed_out, struct err *err)
 {
     const struct input_record *input = &run->records->items[record];
@@ -164,7 +164,11 @@ static bool look_whether_allowed(struct ledger *ledger, const struct batch_run *
                                      .offset = input->offset};
 
     *allowed_out = run->batch->definition.on_bad_record != ON_BAD_RECORD_STOP;
-    return *allowed_out || ledger_is_skipped(ledger, &id, allowed_out, err);
+    if (!*allowed_out && !ledger_is_skipped(ledger, &id, allowed_out, err)) {
+        return false;
+    }
+    run->stopped_by = *allowed_out ? 0 : record + 1;
+    return true;
 }
 
 /* The log names only the first ones. */
@@ -219,7 +223,7 @@ bool bad_records_leave_unreadable(const struct config *config, struct ledger *le
 /* The record makes the run fail (`search->why`): sets it aside, if that is allowed. */
 static bool set_aside(struct search *search, size_t bad, struct err *err)
 {
-    const struct batch_run *run = search->run;
+    struct batch_run *run = search->run;
     bool allowed;
     char *name;
     char *advice;
@@ -234,7 +238,7 @@ static bool set_aside(struct search *search, size_t bad, struct err *err)
             log_warning("%s; set aside: %s", search->why.text, name);
         }
         search->aside_count++;
-        batch_run_force_aside(search->run, bad, search->why.text);
+        batch_run_force_aside(run, bad, search->why.text);
     } else {
         err_set(err, ERR_DECISION, search->why.cause,
                 "%s; the first record that causes it is %s: fix the SQL, %s", search->why.text,

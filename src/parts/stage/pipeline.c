@@ -159,6 +159,12 @@ bool pipeline_is_for_database(const struct pipeline *pipeline)
     return pipeline->sql == NULL || user_sql_fills_only_database(pipeline->sql);
 }
 
+bool pipeline_needs_only_marks(const struct config *config, const struct pipeline *pipeline)
+{
+    return config->delivery == DELIVERY_TRANSACTIONAL && config->database == NULL &&
+           pipeline->table == NULL && !user_sql_has_tables(pipeline->sql);
+}
+
 bool pipeline_sends(const struct pipeline *pipeline)
 {
     return pipeline->sql != NULL && user_sql_sends(pipeline->sql);

@@ -32,6 +32,10 @@ void pipeline_close(struct pipeline *pipeline);
 /* The job writes only to tables of the database, and to dead-letter topics. */
 bool pipeline_is_for_database(const struct pipeline *pipeline);
 
+/* The group's marks have all that the job needs to go on: it is transactional, and its SQL has no
+ * table, in the ledger or in a database. */
+bool pipeline_needs_only_marks(const struct config *config, const struct pipeline *pipeline);
+
 /* Its SQL inserts into `output`. */
 bool pipeline_sends(const struct pipeline *pipeline);
 

@@ -338,6 +338,29 @@ static void staging_free(struct staging *staging)
     free(staging);
 }
 
+/* G13, up to the bad record. False: the batch has no record of its partition before it. */
+static bool staging_cut_before_bad(struct staging *staging)
+{
+    const struct records *records = staging->run.records;
+    const size_t bad = staging->run.stopped_by - 1;
+    const size_t count = staging->job->active.plan.range_count;
+    size_t *ends = mem_array(count, sizeof(*ends));
+    bool has_earlier = false;
+
+    for (size_t i = 0; i < count; i++) {
+        ends[i] = i == records->items[bad].range ? bad : SIZE_MAX;
+    }
+    for (size_t i = 0; i < bad; i++) {
+        has_earlier |= records->items[i].range == records->items[bad].range;
+    }
+    if (has_earlier) {
+        staging_cut_before(staging, ends);
+    }
+    staging->run.stopped_by = 0;
+    free(ends);
+    return has_earlier;
+}
+
 /* The transaction was rolled back. True: its cause is gone, so run it again. */
 static bool staging_mend(struct staging *staging, stage_table_creator *create, struct err *err)
 {
@@ -353,6 +376,10 @@ static bool staging_mend(struct staging *staging, stage_table_creator *create, s
     if (err->kind == ERR_CONTENT && bad_records_set_aside(job->runtime.config, job->runtime.ledger,
                                                           job->pipeline, &staging->run, err)) {
         return true;
+    }
+    if (err->kind == ERR_DECISION && staging->run.stopped_by > 0 &&
+        job->topics.keeper->shares_inputs && job->database == NULL) {
+        return staging_cut_before_bad(staging);
     }
     if (err->kind == ERR_TEMPORARY && output_table_batch_ends(job->pipeline->table) != NULL) {
         staging_cut_before(staging, output_table_batch_ends(job->pipeline->table));

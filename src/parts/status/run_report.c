@@ -117,7 +117,7 @@ static void advise_query(const struct job *job, struct buffer *line)
             int64_t rows = 0;
 
             strbuf_add(line, ". To look inside: sqlite3 -box %s %s #", path, word);
-            if (filled_tables_count_rows(job->runtime.ledger, targets->items[i]->name,
+            if (filled_tables_count_rows(job->runtime.ledger, targets->items[i]->name, "1",
                                          COUNTED_ROWS_MAX, &rows, &ignored)) {
                 strbuf_add(line, " rows in this table: %s%s", text_number(rows, number),
                            rows == COUNTED_ROWS_MAX ? " or more" : "");

@@ -104,7 +104,8 @@ def test_a_lost_ledger_is_made_anew(new_job, topics, group, end):
         topics("delete_group", group=job.name)
     job.feed(300, first=3300)
     refuse_to_run(job, "oncesink-recover rebuild")
-    complaint = refused("rebuild", job.service.file, code=64)    # the service has made a new one
+    do("rebuild", job.service.ledger, job.service.file)     # in place of the new one that the service has made
+    complaint = refused("rebuild", job.service.file, code=64)
     assert "nothing is written over" in complaint
     subprocess.run(complaint.split("move it away first: ")[1], shell=True, check=True)
     do("rebuild", job.service.ledger, job.service.file)

@@ -60,7 +60,7 @@ def test_what_cannot_be_told_is_decided(new_job, topics, assume):
     job = in_doubt(new_job)
     accounted = progress(job)
     topics("delete_records", before={f"{job.name}-out": {0: -1}})
-    refuse_to_run(job, "--assume delivered|missing")
+    refuse_to_run(job, "--assume missing;", "--assume delivered")
     complaint = refused("resolve", job.service.file, "--yes", code=64)
     assert "needs --assume" in complaint
     shown = recover("resolve", job.service.file, "--json").json()
@@ -104,7 +104,7 @@ def test_a_transactional_batch_without_mark_or_record_is_decided(new_job, topics
     job = in_doubt(new_job, there=500, settings={"delivery.mode": "transactional"})
     topics("delete_group", group=job.name)
     topics("delete_records", before={f"{job.name}-out": {0: -1}})
-    refuse_to_run(job, "--assume delivered|missing")
+    refuse_to_run(job, "--assume missing;", "--assume delivered")
     shown = recover("resolve", job.service.file)
     assert shown.code == 0 and "--assume missing, and none with" in shown.text, shown
     done = recover("resolve", job.service.file, "--assume", assume, "--yes")

@@ -69,7 +69,7 @@ def test_what_cannot_be_told_is_decided(new_orders, topics, assume):
     job.feed(COUNT)
     stop_in_mid_batch(job, topics)
     topics("delete_records", before={job.output: {0: -1}})
-    refuse_to_run(job, "--assume delivered|missing")
+    refuse_to_run(job, "--assume missing;", "--assume delivered")
     assert "needs --assume" in refused("resolve", job.service.file, "--yes", code=64)
     do("resolve", job.service.ledger, job.service.file, "--assume", assume)
     job.feed(COUNT, first=COUNT)
@@ -89,7 +89,7 @@ def test_a_transactional_batch_without_mark_or_record_is_decided(new_orders, top
     job.feed(COUNT)
     stop_in_doubt(job)
     topics("delete_group", group=job.service.settings["job.name"])
-    refuse_to_run(job, "--assume delivered|missing")
+    refuse_to_run(job, "--assume missing;", "--assume delivered")
     shown = recover("resolve", job.service.file)
     assert shown.code == 0 and "sends all 6,000 records of it with --assume missing" in shown.text, shown
     do("resolve", job.service.ledger, job.service.file, "--assume", assume)

@@ -1,0 +1,21 @@
+/* Rows that output.table has made of a topic that was deleted and created again. The new topic has
+ * the same offsets. So a table that finds or orders its rows by kafka_offset mixes the two up.
+ * Main thread. */
+#ifndef OLD_ROWS_H
+#define OLD_ROWS_H
+
+#include "recover/survey.h"
+
+/* The survey has asked for the topics. ERR_DECISION: the topic's id has changed, and its records
+ * would overwrite old rows, or be dropped as older. The text has the way out. Without ids, or if
+ * the table can't be read, this only warns on stderr. */
+MUST_CHECK bool old_rows_check(struct survey *survey, const char *topic, struct err *err);
+
+/* The same, but it always only warns. */
+void old_rows_warn(struct survey *survey, const char *topic);
+
+/* A retried record of the old topic has such an offset, too. This warns of each input that the
+ * ledger has forgotten. */
+MUST_CHECK bool old_rows_warn_of_retry(struct survey *survey, struct err *err);
+
+#endif
