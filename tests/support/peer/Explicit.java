@@ -21,13 +21,19 @@ final class Explicit {
 
     /**
      * {"records": [{"topic", "partition", "key", "value", "headers": [[NAME, VALUE]],
-     * "timestamp"}], "codec": NAME} → {"offsets": [N]}. A timestamp of -1 is sent as -1.
+     * "timestamp"}], "codec": NAME, "abort": false} → {"offsets": [N]}. A timestamp of -1 is sent
+     * as -1. With "abort" the records are in a transaction, which is aborted.
      */
     static ObjectNode produce(Peer.Call call) throws Exception {
         ObjectNode result = Peer.JSON.createObjectNode();
         ArrayNode offsets = result.putArray("offsets");
+        String id = call.request().path("abort").asBoolean() ? "aborts-" + System.nanoTime() : null;
         try (KafkaProducer<byte[], byte[]> producer =
-            Clients.producer(call.bootstrap(), call.text("codec", "none"), null)) {
+            Clients.producer(call.bootstrap(), call.text("codec", "none"), id)) {
+            if (id != null) {
+                producer.initTransactions();
+                producer.beginTransaction();
+            }
             List<Future<RecordMetadata>> sent = new ArrayList<>();
             for (JsonNode wanted : call.request().get("records")) {
                 sent.add(producer.send(record(wanted)));
@@ -35,6 +41,9 @@ final class Explicit {
             producer.flush();
             for (Future<RecordMetadata> one : sent) {
                 offsets.add(one.get().offset());
+            }
+            if (id != null) {
+                producer.abortTransaction();
             }
         }
         return result;

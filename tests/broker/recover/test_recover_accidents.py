@@ -1,0 +1,550 @@
+"""After an accident the printed command works as printed, and its preview tells the truth.
+
+Each test is one accident that once misled the tool. crash/test_accidents.py draws many more.
+"""
+
+import datetime
+import re
+import time
+
+import pytest
+
+from accidents import COMMAND, PASS_ON, PLAIN, Day, Operator, encoded
+from kafka import Kafka
+from trouble import await_true
+
+HOUR_MS = 3_600_000
+LOG = "CREATE TABLE t (n integer, kafka_topic text, kafka_partition integer, kafka_offset bigint, {});"
+
+
+@pytest.fixture
+def new_day(topics, postgres, tmp_path, name):
+    days = []
+
+    def make(kind, **how):
+        days.append(Day(topics, postgres, tmp_path / str(len(days)), f"{name}-{len(days)}", kind, **how))
+        return days[-1]
+    yield make
+    for day in days:
+        day.close()
+
+
+def deliver(day, count):
+    day.send(count)
+    day.must_run()
+
+
+def counts(day, *command):
+    shown = day.tool(*command, "--json")
+    assert shown.code == 0, day.told()
+    return shown.json()["lost"], shown.json()["duplicated"]
+
+
+def do(day, *command):
+    done = day.tool(*command, "--yes")
+    assert done.code == 0, day.told()
+    return done
+
+
+# ── an outdated ledger ──
+
+
+def outdate(day):
+    """The ledger lacks the second 40 of 80 records."""
+    deliver(day, 40)
+    day.back_up()
+    deliver(day, 40)
+    day.restore_ledger()
+
+
+@pytest.mark.parametrize("kind", ["mirror", "transactional"])
+@pytest.mark.parametrize("has_group", [True, False])
+def test_rewind_counts_what_a_newer_ledger_has_delivered(new_day, kind, has_group):
+    day = new_day(kind)
+    outdate(day)
+    if not has_group:
+        day.delete_group()
+    back = ("rewind", "--to", f"{day.input}[0]=19")
+    assert counts(day, *back) == (0, 41)
+    done = do(day, *back)
+    assert "Up to 41 records" in done.text and f"reconcile {day.service.file}" in done.complaint, done
+    Operator(day).recover()
+    missing, doubled = day.compare()
+    assert not missing and len(doubled) <= 41
+
+
+def test_each_command_that_moves_offsets_notices_a_ledger_that_only_the_outputs_show_as_outdated(new_day):
+    day = new_day("transactional")
+    outdate(day)
+    day.delete_group()
+    day.send(10)
+    skip = ("skip", "--to", f"{day.input}[0]=45", "--reason", "test")
+    assert counts(day, *skip) == (25, 20)
+    assert counts(day, "restart-from-beginning")[1] >= 80
+    day.expire_input()
+    assert "the ledger is stale" in day.tool("accept-loss").complaint
+    day.recreate_input()
+    assert "the ledger is stale" in day.tool("forget", "--input", day.input).complaint
+
+
+def test_a_command_says_that_it_cannot_tell_a_backup_without_marks_and_headers(new_day):
+    day = new_day("no-headers")
+    outdate(day)
+    day.delete_group()
+    assert counts(day, "rewind", "--to", f"{day.input}[0]=19") == (0, None)
+    day.must_run()
+    assert "nothing tells whether this is the newest ledger" in day.warnings
+
+
+@pytest.mark.parametrize("kind", ["no-headers", "sqlite"])
+def test_a_new_ledger_warns_if_only_a_hint_is_left_of_an_earlier_run(new_day, kind):
+    day = new_day(kind)
+    deliver(day, 10)
+    assert not day.warnings
+    day.lose_ledger()
+    day.recreate_input()
+    day.must_run()
+    assert "nothing tells whether the job has run before" in day.warnings
+
+
+@pytest.mark.parametrize("habit", ["mend", "log"])
+def test_a_restored_ledger_reads_a_recreated_input_from_its_beginning(new_day, habit):
+    day = new_day("mirror")
+    outdate(day)
+    day.recreate_input()
+    day.send(200)
+    assert len(Operator(day, habit=habit).recover().done) <= 3
+    day.assert_each_once()
+
+
+# ── a lost ledger ──
+
+
+def test_mend_replaces_the_empty_ledger_that_a_refused_start_has_left(new_day):
+    day = new_day("mirror")
+    deliver(day, 40)
+    day.send(40)
+    day.lose_ledger()
+    assert Operator(day).recover().done == ["mend"]
+    day.assert_each_once()
+    assert len(list(day.service.folder.glob("old-ledger.*/ledger.db"))) == 1
+
+
+def test_a_ledger_without_batches_stays_if_a_person_has_decided_in_it_or_filled_it(new_day):
+    anew, filled = new_day("mirror"), new_day("mirror")
+    for day in anew, filled:
+        deliver(day, 10)
+        day.lose_ledger()
+        assert day.run() == 77
+    do(anew, "restart-from-beginning")
+    filled.run_sql("CREATE TABLE mine AS SELECT 1")
+    for day in anew, filled:
+        assert day.tool("rebuild", "--yes").code == 64
+        day.tool("mend", "--yes")
+        assert not list(day.service.folder.glob("old-ledger.*"))
+
+
+def test_rebuild_ignores_the_mark_that_the_refused_start_has_written(new_day):
+    day = new_day("postgres")
+    deliver(day, 40)
+    day.send(40)
+    day.lose_ledger()
+    day.delete_group()
+    operator = Operator(day, habit="log").recover()
+    assert (operator.done, operator.refused) == (["rebuild"], [])
+    day.assert_each_once()
+
+
+def test_transactional_sql_without_tables_is_rebuilt_from_its_marks(new_day):
+    day = new_day("transactional-sql")
+    deliver(day, 40)
+    day.send(40)
+    assert day.run(failpoint="transaction-before-commit:kill") == -9
+    day.lose_ledger()
+    operator = Operator(day, habit="log").recover()
+    assert (operator.done, operator.refused) == (["rebuild"], [])
+    day.assert_each_once()
+    assert day.tool("verify").code == 0
+
+
+def test_sql_is_not_rebuilt_between_two_slices_or_with_tables_or_in_idempotent_mode(new_day):
+    sliced = new_day("transactional-sql", settings={"transaction.timeout.ms": 4000})
+    counting = new_day("transactional-sql", settings={
+        "sql": "CREATE TABLE t (n INTEGER); INSERT INTO t SELECT count(*) FROM batch;"})
+    idempotent = new_day("sql")
+    for day in sliced, counting, idempotent:
+        deliver(day, 10)
+    sliced.send(3000)
+    assert sliced.run(failpoint="transaction-after-commit:kill", delay_us=1000) == -9
+    assert 10 < len(sliced.got_at_last()) < 3010
+    for day, why in (sliced, "only a part of the last batch"), (counting, "tables"), (idempotent, "tables"):
+        day.lose_ledger()
+        refused = day.tool("rebuild", "--yes")
+        assert refused.code == 77 and why in refused.complaint and not day.service.ledger.exists(), refused
+
+
+def test_rebuild_warns_of_a_topic_that_the_settings_no_longer_name(new_day):
+    day = new_day("postgres")
+    day.service.settings["input.topics"] = f"{day.input},{day.errors}"
+    day.service.settings["error.topic"] = "{topic}-dead"
+    deliver(day, 10)
+    day.lose_ledger()
+    assert f"offsets of '{day.errors}'" in day.tool("rebuild", "--set", f"input.topics={day.input}").complaint
+    assert "offsets of" not in day.tool("rebuild").complaint
+
+
+def test_reconcile_begins_with_its_verdict(new_day):
+    day = new_day("mirror")
+    outdate(day)
+    assert day.tool("reconcile").text.startswith("would do: the ledger is stale")
+    refused = day.tool("reconcile", "--set", f"input.topics={day.errors}", "--set", f"error.topic={day.name}-other")
+    assert refused.code == 77 and "isn't in input.topics" in refused.complaint, refused
+
+
+# ── a recreated input ──
+
+
+def refill(day):
+    deliver(day, 10)
+    day.recreate_input()
+    day.send(4)
+
+
+@pytest.mark.parametrize("kind", ["sqlite-by-offset", "postgres-by-offset"])
+def test_forget_keeps_the_rows_whose_key_has_the_old_offsets(new_day, kind):
+    day = new_day(kind)
+    refill(day)
+    assert day.tool("forget", "--input", day.input, "--yes").code == 77
+    assert Operator(day).recover().done == ["UPDATE", f"forget --input {day.input}"]
+    day.assert_each_once()
+
+
+def test_forget_keeps_the_rows_of_a_shared_job_without_a_ledger(new_day):
+    day = new_day("shared-postgres", volumes=False, settings={
+        "database": LOG.format("PRIMARY KEY (kafka_topic, kafka_partition, kafka_offset)")})
+    refill(day)
+    assert "UPDATE" in Operator(day, habit="log").recover().done
+    day.assert_each_once()
+
+
+def test_forget_advises_a_new_table_if_the_key_has_no_topic(new_day):
+    day = new_day("postgres", settings={"database": LOG.format("PRIMARY KEY (kafka_partition, kafka_offset)")})
+    refill(day)
+    refused = day.tool("forget", "--input", day.input)
+    assert refused.code == 77 and "a new table" in refused.complaint, refused
+    assert "overwrite" in day.tool("restart-from-beginning").complaint
+    day.database.run("TRUNCATE t")
+    do(day, "forget", "--input", day.input)
+
+
+def test_forget_lets_no_old_offset_be_a_newer_version(new_day):
+    day = new_day("postgres", partitions=1, settings={
+        "database": LOG.format("id integer PRIMARY KEY DEFAULT 1"), "output.table.version": "kafka_offset"})
+
+    def write(n):
+        day.topics("produce", records=[{"topic": day.input, "partition": 0, "value": encoded(f'{{"id":1,"n":{n}}}')}])
+    write(1)
+    write(2)
+    day.must_run()
+    day.recreate_input()
+    write(3)
+    Operator(day).recover()
+    assert day.got() == [3]
+
+
+def test_forget_only_warns_if_the_key_has_a_further_column(new_day):
+    day = new_day("postgres", settings={"database": LOG.format("PRIMARY KEY (kafka_partition, kafka_offset, n)")})
+    refill(day)
+    assert "other columns" in do(day, "forget", "--input", day.input).complaint
+    day.must_run()
+    day.assert_each_once()
+
+
+def test_a_restart_without_the_ledger_warns_of_the_old_rows(new_day):
+    day = new_day("postgres-by-offset")
+    refill(day)
+    day.lose_ledger()
+    assert "would overwrite" in day.tool("restart-from-beginning").complaint
+
+
+def test_forget_and_retry_warn_of_dead_letters_with_old_offsets(new_day):
+    day = new_day("postgres-by-offset", settings={"on.bad.record": "set-aside"})
+    day.send_bad()
+    refill(day)
+    Operator(day).recover()
+    assert "don't retry" in day.told() and "don't retry" in day.tool("retry").complaint
+
+
+def test_forget_counts_what_the_new_topic_has_lost_already(new_day):
+    day = new_day("mirror")
+    refill(day)
+    day.expire_input()
+    assert "up to 4 records are lost" in day.tool("forget", "--input", day.input).text
+
+
+def test_forget_only_warns_if_the_database_is_away(new_day):
+    day = new_day("postgres-by-offset")
+    refill(day)
+    done = do(day, "forget", "--input", day.input, "--set", f"output.database={day.database.address}-gone")
+    assert "can't be checked" in done.complaint, done
+
+
+@pytest.mark.parametrize("kind", ["sqlite", "transactional", "postgres", "shared-mirror"])
+def test_partitions_that_a_recreated_input_lacks_are_retired_until_they_come_back(new_day, kind):
+    day = new_day(kind, partitions=4)
+    deliver(day, 40)
+    day.recreate_input(2)
+    day.send(40)
+    assert Operator(day).recover().done == [f"forget --input {day.input}"]
+    assert [row["partition"] for row in day.service.rows("SELECT partition FROM lag")] == [0, 1]
+    day.service.close_ledger()
+    day.topics("add_partitions", topic=day.input, count=3)
+    day.partitions = 3
+    day.send(30)
+    # A member finds the old topic's copies of that partition, and asks once more.
+    assert len(Operator(day).recover().done) == day.is_shared
+    day.assert_each_once()
+    assert day.tool("verify").code == 0
+
+
+def test_a_job_starts_over_with_fewer_partitions(new_day):
+    day = new_day("sqlite", partitions=4)
+    deliver(day, 40)
+    day.recreate_input(2)
+    day.send(40)
+    do(day, "restart-from-beginning")
+    day.must_run()
+    day.assert_each_once(but=range(40))
+
+
+def test_a_job_moves_to_another_cluster_with_its_table_as_the_manual_says(new_day, peer):
+    day = new_day("postgres")
+    deliver(day, 60)
+    here = day.topics
+    with Kafka(cluster_id="QmVybGluQmVybGluQmVybA") as there:
+        day.topics, day.sent = peer.at(there.bootstrap), 0
+        day.topics("create_topics", topics={day.input: {"partitions": 2}, day.errors: {"partitions": 2}})
+        day.send(120)       # copies of the 60, and newer records
+        day.service.settings["bootstrap.servers"] = there.bootstrap
+        assert day.run() == 77
+        assert counts(day, "forget", "--input", day.input) == (None, None)
+        do(day, "forget", "--input", day.input)
+        do(day, "accept-loss")
+        do(day, "skip", "--to", f"{day.input}[0]=30", "--to", f"{day.input}[1]=30", "--reason", "moved")
+        day.must_run()
+        day.assert_each_once()
+    day.topics = here
+
+
+# ── lost records ──
+
+
+@pytest.mark.parametrize("habit", ["mend", "log"])
+def test_the_first_printed_command_refills_the_output_of_a_mirror_that_is_older_than_its_retention(new_day, habit):
+    day = new_day("mirror")
+    deliver(day, 40)
+    day.age()
+    deliver(day, 200)
+    day.recreate_output()
+    shown = day.tool("replay")
+    assert shown.code == 77 and "replay" in COMMAND.search(shown.complaint)[0], shown
+    operator = Operator(day, habit=habit).recover()
+    assert (operator.done, operator.refused) == (["replay --accept-loss"], [])
+    day.assert_each_once()
+
+
+def test_replay_keeps_its_requests_within_the_size_that_the_output_takes(new_day):
+    day = new_day("mirror")
+    deliver(day, 3000)
+    day.recreate_output()
+    do(day, "replay")
+    day.assert_each_once()
+
+
+def test_the_rows_that_a_database_lacks_are_counted_though_their_batches_are_pruned(new_day):
+    day = new_day("postgres", settings={"ledger.keep.batches": 1, "batch.max.records": 10})
+    deliver(day, 20)
+    day.back_up()
+    deliver(day, 100)
+    day.restore_database()
+    assert counts(day, "accept-loss") == (100, 0)
+    assert day.run() == 77 and "their offsets aren't kept" in day.warnings
+    assert Operator(day, habit="log").recover().done == ["reconcile"]
+    day.assert_each_once()
+
+
+@pytest.mark.parametrize("command", [("accept-loss",), ("replay", "--accept-loss")])
+def test_a_member_that_has_met_a_loss_in_its_first_batch_can_decide_about_it(new_day, command):
+    day = new_day("shared-mirror")
+    day.must_run()
+    day.run_sql(f"DELETE FROM oncesink_output; INSERT INTO oncesink_loss VALUES ('{day.output}', 0, 48, 0, 0, 0)")
+    assert day.run() == 77
+    do(day, *command)
+    deliver(day, 10)
+    day.assert_each_once()
+
+
+# ── pods without volumes ──
+
+
+@pytest.mark.parametrize("kind", ["shared-mirror", "shared-sql", "shared-postgres"])
+def test_pods_go_on_after_retention(new_day, kind):
+    day = new_day(kind, members=2, volumes=False)
+    deliver(day, 10)
+    expired = day.send(10)
+    day.expire_input()
+    day.send(10)
+    assert "not checked: " in day.tool("mend").text
+    assert counts(day, "accept-loss") == (10, 0)
+    assert Operator(day).recover().done == ["accept-loss"]
+    day.assert_each_once(but=expired)
+
+
+@pytest.mark.parametrize("kind", ["shared-mirror", "shared-sql"])
+def test_pods_go_on_after_bad_records_and_lose_no_other(new_day, kind):
+    day = new_day(kind, volumes=False)
+    deliver(day, 10)
+    for _ in range(2):
+        day.send(10)
+        day.send_bad()
+    day.send(10)
+    too_early = day.tool("skip", "--record", f"{day.input}[0]:10", "--reason", "test", "--yes")
+    assert too_early.code == 64 and "isn't the job's next record" in too_early.complaint, too_early
+    assert day.tool("skip", "--record", f"{day.input}[0]:5", "--reason", "test", "-X", "ledger.path=elsewhere.db").code == 65
+    assert len(Operator(day, habit="log").recover().done) == 2
+    day.assert_each_once()
+
+
+@pytest.mark.parametrize("kind", ["shared-mirror", "shared-sql"])
+def test_a_new_pod_warns_of_an_output_that_was_created_again(new_day, kind):
+    day = new_day(kind, volumes=False)
+    for _ in range(2):
+        deliver(day, 10)
+        assert "has no record" not in day.warnings
+    day.recreate_output()
+    deliver(day, 10)
+    assert f"output '{day.output}' has no record of this job" in day.warnings
+
+
+# ── a batch that can't be finished ──
+
+TO_END = ("skip", "--to-end", "--reason", "flood")
+
+
+@pytest.mark.parametrize("kind", ["mirror", "transactional"])
+def test_skip_gives_up_a_flood_that_the_output_refuses(new_day, kind):
+    day = new_day(kind)
+    deliver(day, 10)
+    day.send_bad(100)
+    assert day.run() == 77
+    assert "is given up" in do(day, *TO_END).text
+    deliver(day, 10)
+    day.assert_each_once()
+    assert day.tool("audit").code == day.tool("verify").code == 0
+
+
+@pytest.mark.parametrize("kind, step", [("mirror", "plan-after-commit"), ("transactional", "transaction-before-commit"),
+                                        ("sql", "stage-after-commit"), ("transactional-sql", "transaction-before-commit"),
+                                        ("postgres", "database-before-commit")])
+def test_the_job_reads_again_what_a_skip_leaves_of_the_batch(new_day, kind, step):
+    day = new_day(kind)
+    deliver(day, 10)
+    numbers = day.send(20)
+    assert day.run(failpoint=f"{step}:kill") == -9
+    skip = ("skip", "--to", f"{day.input}[0]=10", "--reason", "test")
+    assert counts(day, *skip) == (5, 0)
+    do(day, *skip)
+    assert day.tool("verify").code == 0
+    day.must_run()
+    day.assert_each_once(but=numbers[:10:2])
+
+
+@pytest.mark.parametrize("kind, step", [("mirror", "deliver-last-acked"), ("transactional", "transaction-after-commit"),
+                                        ("sqlite", "stage-after-commit"), ("postgres", "database-after-commit")])
+def test_a_batch_that_has_had_an_effect_is_not_given_up(new_day, kind, step):
+    day = new_day(kind)
+    deliver(day, 10)
+    day.send(20)
+    assert day.run(failpoint=f"{step}:kill") == -9
+    refused = day.tool(*TO_END, "--yes")
+    assert refused.code == 77 and "is in doubt" in refused.complaint, refused
+    day.must_run()
+    day.assert_each_once()
+
+
+def test_a_batch_whose_trigger_has_written_a_table_is_not_given_up(new_day):
+    day = new_day("sqlite", settings={"output.table": None, "sql": """
+        CREATE TABLE t (n INTEGER);
+        CREATE TEMP VIEW v AS SELECT n FROM t;
+        CREATE TEMP TRIGGER fills INSTEAD OF INSERT ON v BEGIN INSERT INTO t VALUES (NEW.n); END;
+        INSERT INTO v SELECT value ->> 'n' FROM batch;"""})
+    deliver(day, 10)
+    day.send(10)
+    assert day.run(failpoint="stage-after-commit:kill") == -9
+    assert day.tool("skip", "--to", f"{day.input}[0]=6", "--reason", "test", "--yes").code == 77
+    day.must_run()
+    day.assert_each_once()
+
+
+@pytest.mark.parametrize("kind", ["sql", "transactional-sql"])
+def test_a_batch_that_the_outputs_have_is_not_given_up_though_the_database_has_lost_it(new_day, kind):
+    day = new_day(kind, settings={"database": PLAIN, "sql": PASS_ON + "INSERT INTO db.t (n) SELECT value ->> 'n' FROM batch;"})
+    deliver(day, 10)
+    day.back_up()
+    day.send(10)
+    assert day.run(failpoint="settle-before-commit:kill") == -9
+    day.restore_database()
+    refused = day.tool(*TO_END, "--yes")
+    assert refused.code == 77 and "is in doubt" in refused.complaint, refused
+
+
+def test_a_retry_still_waits_after_its_batch_is_given_up(new_day):
+    day = new_day("postgres", settings={"database": "CREATE TABLE t (n integer CONSTRAINT small CHECK (n <> 3))",
+                                        "on.bad.record": "set-aside"})
+    deliver(day, 10)
+    day.database.run("ALTER TABLE t DROP CONSTRAINT small")
+    do(day, "retry")
+    assert day.run(failpoint="database-before-commit:kill") == -9
+    skipped = day.send(10)
+    assert "is given up" in do(day, *TO_END).text
+    day.must_run()
+    day.assert_each_once(but=skipped)
+
+
+# ── topics ──
+
+
+def test_a_time_is_found_behind_a_batch_that_compaction_has_emptied(new_day):
+    """The emptied batch ends its segment, and has its highest timestamp. The broker searches only that segment."""
+    began = (int(time.time()) - 48 * 3600) * 1000
+    moment = datetime.datetime.fromtimestamp(began / 1000 + 60, datetime.UTC).isoformat()
+    ending = new_day("sqlite", partitions=1)
+    topic = {"input.topics": ending.input}
+    skipping = new_day("sqlite", settings=topic)
+    starting = new_day("sqlite", settings={**topic, "input.start": moment})
+    ending.topics("alter_configs", topic=ending.input, configs={
+        "cleanup.policy": "compact", "segment.ms": str(HOUR_MS), "min.cleanable.dirty.ratio": "0.01"})
+    old = ending.send(10, timestamp=began)
+    skipping.must_run()
+    ending.topics("produce", abort=True, records=[
+        {"topic": ending.input, "partition": 0, "key": encoded("aborted"), "value": "", "timestamp": began + 120_000}])
+    await_true("the marker is written", lambda: ending.topics("ends", topics=[ending.input])[ending.input]["0"]["stable"] == 12)
+    new = ending.send(100, timestamp=began + 24 * HOUR_MS)
+    await_true("the batch is emptied", lambda: not ending.topics(
+        "fetch", **{"from": {ending.input: {0: 10}}}, to={ending.input: {0: 11}})["records"])
+
+    ending.must_run("--end-time", moment)
+    assert "brokers may miss a time" in ending.service.log()    # so the broker has found none
+    assert counts(skipping, "skip", "--to-time", moment, "--reason", "old") == (2, 0)
+    starting.must_run()
+    assert (ending.got(), starting.got()) == ([*old], [*new])
+
+
+def test_the_job_warns_once_when_its_input_outgrows_an_output_of_the_user(new_day):
+    day = new_day("mirror")
+    deliver(day, 10)
+    day.topics("add_partitions", topic=day.input, count=3)
+    day.must_run()
+    assert len(re.findall(f"output '{day.output}' only 2.*--alter.*--partitions 3", day.warnings)) == 1, day.warnings
+    day.must_run()
+    assert not day.warnings
