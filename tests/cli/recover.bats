@@ -139,7 +139,8 @@ run_it() {
     done
     run_it --help
     [ "$status" -eq 0 ]
-    [[ $output == *status*verify*audit*backup*accept-loss*replay*skip*retry*rewind*restart-from-beginning*forget*resolve*reconcile*rebuild*translate* ]]
+    [[ $output == *status*verify*audit*backup*reconcile*rebuild*replay*accept-loss*forget*resolve*skip*retry*rewind*restart-from-beginning*translate* ]]
+    [[ $output == *"Save or restore the ledger:"*backup*"Read records again:"*rewind* ]]
     run_it verify --help
     [ "$status" -eq 0 ]
     [[ $output == *--json* ]]
