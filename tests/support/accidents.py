@@ -301,7 +301,10 @@ class Day:
 
     def announce(self, command, text):
         """`text` was shown before the command got its --yes."""
-        exposed = self.deleted if " forget " in command else self.deleted | self.expired | self.destroyed
+        if " forget " in command:
+            exposed = self.deleted - set(self.got())    # it announces only unread records
+        else:
+            exposed = self.deleted | self.expired | self.destroyed
         self.lost.take(text, exposed)
         self.duplicated.take(text, self.forgotten)
         self._take_warnings(text)
