@@ -1,8 +1,10 @@
-/* The proof is the one that a recovery would use:
+/* The proof is the one that a recovery would use. It depends on what the batch writes.
  *
- *     rows for a database   it lacks the stamp (D1, one transaction)
- *     transactional         no mark names it, also after the fence (T5, two readings of the mark)
- *     idempotent            no output has a record of it (R3, the settle wait; R4, reading back)
+ * - Rows for a database: the database lacks the stamp of the batch (D1, one transaction).
+ * - Records of a transactional job: no mark names the batch, before or after the fence
+ *   (T5, two readings of the mark).
+ * - Records of an idempotent job: no output has a record of the batch
+ *   (R3, the settle wait; R4, reading back).
  *
  * The database gets its rows before Kafka, but it may have lost them since: so both are asked.
  * Changes to the ledger's own tables were committed when the batch was staged. */
