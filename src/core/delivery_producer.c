@@ -38,24 +38,6 @@ static void release(void *arg, void *cookie)
     }
 }
 
-/* The smallest max.message.bytes of the output topics; 0 = unknown. */
-static size_t largest_request(const struct topics *topics)
-{
-    const struct definition *definition = topics_definition_in_force(topics);
-    size_t least = 0;
-
-    for (size_t i = 0; i < definition->output_count; i++) {
-        const struct topic_info *info =
-            topic_sides_find(&topics->metadata, SIDE_OUTPUTS, definition->outputs[i].topic);
-
-        if (info != NULL && info->max_message_bytes > 0 &&
-            (least == 0 || (size_t)info->max_message_bytes < least)) {
-            least = (size_t)info->max_message_bytes;
-        }
-    }
-    return least;
-}
-
 static bool make(struct delivery *delivery, bool transactional, struct err *err)
 {
     struct topics *topics = delivery->topics;
@@ -63,7 +45,8 @@ static bool make(struct delivery *delivery, bool transactional, struct err *err)
         .config = delivery->runtime->config,
         .outputs = &topics->outputs,
         .brokers = topics->other_brokers != NULL ? topics->other_brokers : topics->brokers,
-        .batch_bytes_max = largest_request(topics),
+        .batch_bytes_max =
+            topic_sides_largest_request(&topics->metadata, topics_definition_in_force(topics)),
         .codec = delivery->runtime->identity->codec,
         .transactional = transactional,
         .transactional_id = delivery->runtime->transactional_id,

@@ -43,11 +43,11 @@ MUST_CHECK bool topics_inputs_learn_ids(struct topics *topics, struct err *err);
 /* Before a plan, in two halves: asks for the topic ids, beside the question for the end offsets;
  * then compares them. Where ids are not told (not permitted, a mock) nothing waits for them. */
 void topics_inputs_ask_ids(struct topics *topics);
+MUST_CHECK bool topics_inputs_recheck_ids(struct topics *topics, struct err *err);
 
 /* Records have come after a pause, in which their topic may have been created again. Asks, unless
  * the pause was too short, or the ids were asked for with the end offsets, at `since_ms`. */
 void topics_inputs_ask_ids_after_idle(struct topics *topics, int64_t since_ms);
-MUST_CHECK bool topics_inputs_recheck_ids(struct topics *topics, struct err *err);
 
 /* Asks for the topic ids, and waits for them. False: no answer has come in time. */
 bool topics_inputs_await_ids(struct topics *topics, int timeout_ms);

@@ -73,6 +73,23 @@ const struct topic_info *topic_sides_find(const struct topic_sides *topics, enum
     return topic_metadata_find(topics->known[side], topic);
 }
 
+size_t topic_sides_largest_request(const struct topic_sides *topics,
+                                   const struct definition *definition)
+{
+    size_t least = 0;
+
+    for (size_t i = 0; i < definition->output_count; i++) {
+        const struct topic_info *info =
+            topic_sides_find(topics, SIDE_OUTPUTS, definition->outputs[i].topic);
+
+        if (info != NULL && info->max_message_bytes > 0 &&
+            (least == 0 || (size_t)info->max_message_bytes < least)) {
+            least = (size_t)info->max_message_bytes;
+        }
+    }
+    return least;
+}
+
 bool topic_sides_refresh(struct topic_sides *topics, const struct patience *patience,
                          struct err *err)
 {

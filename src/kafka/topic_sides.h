@@ -9,6 +9,7 @@
 
 #include "config/config.h"
 #include "kafka/topic_metadata.h"
+#include "protocol/batch.h"
 
 struct topic_sides {
     struct strlist names[SIDES];         /* until topic_sides_open */
@@ -28,6 +29,10 @@ void topic_sides_note_hidden(struct topic_sides *topics);
 /* NULL = the topic wasn't added on that side. Borrowed until topic_sides_close. */
 const struct topic_info *topic_sides_find(const struct topic_sides *topics, enum side side,
                                           const char *topic);
+
+/* The smallest max.message.bytes of the definition's outputs; 0 = unknown. */
+size_t topic_sides_largest_request(const struct topic_sides *topics,
+                                   const struct definition *definition);
 
 /* As the functions of topic_metadata.h, for both sides. */
 MUST_CHECK bool topic_sides_refresh(struct topic_sides *topics, const struct patience *patience,

@@ -489,8 +489,8 @@ static bool replay_losses(struct replay *replay, struct replay_sender **sender_o
         survey->nothing = true;
         return true;
     }
-    if (!check_job(survey, err) || !replay_sender_open(replay, sender_out, err) ||
-        !survey_define(survey, &replay->definition, err) || !find_gaps(replay, err) ||
+    if (!check_job(survey, err) || !survey_define(survey, &replay->definition, err) ||
+        !replay_sender_open(replay, sender_out, err) || !find_gaps(replay, err) ||
         !check_sendable(replay, err) ||
         (survey->line.yes && !send_gaps(replay, *sender_out, &sent, err))) {
         return false;

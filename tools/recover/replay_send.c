@@ -43,33 +43,17 @@ struct replay_sender {
     int64_t begun_ms, told_ms;
 };
 
-/* The largest request that each of the outputs accepts; 0 = unknown. */
-static size_t largest_request(const struct survey *survey)
-{
-    const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
-    size_t least = 0;
-
-    for (size_t i = 0; i < outputs->count; i++) {
-        const struct topic_info *info = outputs->items[i].info;
-
-        if (info != NULL && info->max_message_bytes > 0 &&
-            (least == 0 || (size_t)info->max_message_bytes < least)) {
-            least = (size_t)info->max_message_bytes;
-        }
-    }
-    return least;
-}
-
 bool replay_sender_open(struct replay *replay, struct replay_sender **sender_out, struct err *err)
 {
     struct replay_sender *sender = mem_zero(sizeof(*sender));
     struct config *config = replay->survey->config;
-    const struct producer_options options = {.config = config,
-                                             .outputs = &sender->outputs,
-                                             .batch_bytes_max = largest_request(replay->survey),
-                                             .codec =
-                                                 ledger_identity(replay->survey->ledger)->codec,
-                                             .transactional = true};
+    const struct producer_options options = {
+        .config = config,
+        .outputs = &sender->outputs,
+        .batch_bytes_max =
+            topic_sides_largest_request(&replay->survey->metadata, &replay->definition),
+        .codec = ledger_identity(replay->survey->ledger)->codec,
+        .transactional = true};
     char *id = mem_print("%s.replay", config->transactional_id);
 
     free(config->transactional_id);
