@@ -255,7 +255,7 @@ void check_ledger(struct check *check)
     bool is_told = find_mark(check, &mark, &foreign, &err);
     bool has_run_alone = is_told && mark.batch >= 0 && !verdict_mark_says_nothing(&mark) &&
                          !check->config->group_share;
-    bool has_tables = ownership_has_tables(check->config, NULL);
+    bool has_tables = has_run_alone && ownership_has_tables(check->config);
 
     if (!is_told) {
         check_say(check, "group", check->config->group_id, "can't be read");

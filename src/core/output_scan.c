@@ -67,7 +67,7 @@ static bool refuse(const struct recovery *recovery, enum found found,
                    int64_t offset, struct err *err)
 {
     const struct config *config = recovery->runtime->config;
-    const bool has_tables = ownership_has_tables(config, recovery->pipeline);
+    const bool has_tables = ownership_has_tables(config);
     char where[TOPIC_NAME_MAX + 64];
 
     snprintf(where, sizeof(where), "'%s'[%d] offset %" PRId64, span->topic, (int)span->partition,

@@ -54,10 +54,10 @@ static void mark_sum_up(const struct recovery *recovery, const struct group_offs
     }
 }
 
-bool ownership_has_tables(const struct config *config, const struct pipeline *pipeline)
+bool ownership_has_tables(const struct config *config)
 {
     return config_kind(config)->keeps_state && config->database == NULL &&
-           (pipeline == NULL || !pipeline_needs_only_marks(config, pipeline));
+           !pipeline_needs_only_marks(config);
 }
 
 struct advice ownership_command(bool has_tables)
@@ -104,7 +104,7 @@ bool ownership_refuse(const struct recovery *recovery, enum mark_verdict verdict
 {
     const struct config *config = recovery->runtime->config;
     const char *group = config->group_id;
-    const bool has_tables = ownership_has_tables(config, recovery->pipeline);
+    const bool has_tables = ownership_has_tables(config);
 
     if (verdict == MARK_OTHER_LEDGER && mark->hold != MARK_ALONE) {
         return err_set(err, ERR_DECISION, 0,
@@ -231,6 +231,15 @@ static bool was_member(const struct recovery *recovery, const struct group_offse
     return told.was_member && !told.strangers && recovery->active->phase == PHASE_IDLE;
 }
 
+/* The ledger is new, and the job fills only its tables. So neither a mark, an output nor a database
+ * would tell of a lost one. */
+static bool is_told_only_by_group(const struct recovery *recovery)
+{
+    return recovery->runtime->identity->created && recovery->lacks_marks &&
+           recovery->pipeline != NULL && recovery->database == NULL &&
+           !pipeline_sends(recovery->pipeline);
+}
+
 /* Kafka deletes a topic's offsets with the topic, and an empty group some minutes later. */
 static bool group_has_lost_offsets(const struct runtime *runtime)
 {
@@ -307,12 +316,9 @@ bool ownership_check(struct recovery *recovery, struct err *err)
     recovery->was_member = ok && was_member(recovery, items, count);
     ok = ok && (!recovery->was_member || members_follow_group(recovery, items, count, err)) &&
          mark_judge(recovery, items, count, err);
-    /* Only the group could tell of a lost ledger whose tables were all that the job has filled. */
-    recovery->has_empty_group = ok && recovery->runtime->identity->created &&
-                                !look_at_marks(recovery, items, count).others &&
-                                recovery->lacks_marks && recovery->pipeline != NULL &&
-                                recovery->database == NULL && !pipeline_sends(recovery->pipeline) &&
-                                group_has_lost_offsets(recovery->runtime);
+    if (ok && is_told_only_by_group(recovery) && !look_at_marks(recovery, items, count).others) {
+        recovery->has_empty_group = group_has_lost_offsets(recovery->runtime);
+    }
     free(items);
     return ok && database_check_group(recovery->runtime, err);
 }

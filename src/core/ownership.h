@@ -14,8 +14,8 @@ MUST_CHECK bool ownership_tell_unproved(struct recovery *recovery, struct err *e
 
 #define OWNERSHIP_NEW_JOB "nothing shows an earlier run of this job: it begins as a new one"
 
-/* The job's tables are in its ledger, and are lost with it. `pipeline`: NULL = it isn't known. */
-bool ownership_has_tables(const struct config *config, const struct pipeline *pipeline);
+/* The job's tables are in its ledger, and are lost with it. */
+bool ownership_has_tables(const struct config *config);
 
 /* The advice when the job's true ledger is another one. It ends with a command, to which the caller
  * appends ownership_command. */

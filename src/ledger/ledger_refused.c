@@ -283,6 +283,16 @@ bool ledger_refused_find(struct ledger *ledger, const struct ledger_error_row *f
     return true;
 }
 
+bool ledger_refused_topic(struct ledger *ledger, const struct ledger_error_row *from,
+                          char **topic_out, struct err *err)
+{
+    sqlite3_stmt *row = ledger_rows(
+        ledger, err, "SELECT topic FROM oncesink_refused_row WHERE " IS_OF_ERROR_ROW " LIMIT 1",
+        from->batch, from->position, ledger_blob(from->value.at, from->value.size));
+
+    return ledger_take_text(ledger, row, topic_out, err);
+}
+
 bool ledger_refused_is_of_0_3(struct ledger *ledger, const struct ledger_error_row *from,
                               bool *is_out, struct err *err)
 {

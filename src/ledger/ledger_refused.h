@@ -100,6 +100,10 @@ struct ledger_error_row {
 MUST_CHECK bool ledger_refused_find(struct ledger *ledger, const struct ledger_error_row *from,
                                     enum ledger_aside *aside_out, struct err *err);
 
+/* The topic of the row's input record, the caller's to free; NULL = unknown. */
+MUST_CHECK bool ledger_refused_topic(struct ledger *ledger, const struct ledger_error_row *from,
+                                     char **topic_out, struct err *err);
+
 /* Release 0.3 has refused the row. */
 MUST_CHECK bool ledger_refused_is_of_0_3(struct ledger *ledger, const struct ledger_error_row *from,
                                          bool *is_out, struct err *err);

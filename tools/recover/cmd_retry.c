@@ -15,19 +15,18 @@
  * by one, by their offsets.
  *
  * A ledger that was rebuilt or restored may not know what was retried (D5, the state beside the
- * offsets). Such records are left out, unless a person says that their rows are missing. */
+ * offsets). Such records are left out, unless a person says that their rows are missing. So are the
+ * records of a deleted topic, if their offsets could replace rows of the new one (old_rows.h). */
 #include "recover/old_rows.h"
+#include "recover/retry_errors.h"
 #include "recover/shared_database.h"
 
 #include "base/advice.h"
 #include "base/mem.h"
 #include "config/config_inputs.h"
-#include "kafka/record_headers.h"
-#include "ledger/ledger_refused.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 static const struct command_line_usage USAGE = {
     .doc = "Puts records that were set aside through today's SQL, each once: all that the ledger "
@@ -43,30 +42,7 @@ static const struct command_line_usage USAGE = {
     .takes = TAKES_YES | TAKES_RECORDS,
 };
 
-enum { REASONS_SHOWN = 10, ERRORS_MAX = 10000 };
-
-struct retrying {
-    struct survey *survey;
-    int64_t records; /* that the ledger has */
-    int64_t rows;    /* the same, of refused rows; also those that an error topic names */
-    struct ledger_left_out of_0_3;
-    int64_t reasons;
-    int64_t unsure_until; /* what the batches up to this one have set aside is left out; */
-    int64_t unsure;       /* … so many records and rows, of the ledger and of error topics */
-    bool *in_errors;      /* beside the offsets of the command line: an error topic has them */
-    bool wants;           /* [txn] the ledger gets what is found there; else it is only counted */
-
-    /* What the error topics have: */
-    bool is_named;      /* the last of these has an offset */
-    int64_t found;      /* at the last of these */
-    int64_t wanted;     /* go through the SQL; ERRORS_MAX at most */
-    bool is_full;       /* there are more */
-    int64_t tried;      /* did that already, or will */
-    int64_t read_again; /* the job reads them again by itself, or has */
-    int64_t unnamed;    /* don't say which input record they are */
-    int64_t rows_gone;  /* are rows that the ledger lacks */
-    int64_t others;     /* weren't set aside by this job */
-};
+enum { REASONS_SHOWN = 10 };
 
 static struct ledger_record record_of(const struct command_line_offset *given)
 {
@@ -108,30 +84,81 @@ static int64_t count_told(const struct retrying *it)
     return it->records + it->rows + it->of_0_3.unfit + it->of_0_3.unnamed;
 }
 
-/* `which`: NULL = all. */
+static int64_t count_found(const struct retrying *it)
+{
+    return count_told(it) + it->unsure + it->old;
+}
+
+static int64_t left_out_until(const struct retrying *it, const struct ledger_record *which)
+{
+    int64_t old = retry_old_until(it, which->topic);
+
+    return old > it->unsure_until ? old : it->unsure_until;
+}
+
+static bool count_after(const struct retrying *it, const struct ledger_record *which, int64_t batch,
+                        int64_t *count_out, struct err *err)
+{
+    struct ledger *ledger = it->survey->ledger;
+    struct ledger_left_out of_0_3 = {0};
+    bool ok;
+
+    *count_out = 0;
+    ok = ledger_retry_reasons(ledger, which, batch, take_count, count_out, err) &&
+         ledger_refused_reasons(ledger, which, batch, take_count, count_out, &of_0_3, err);
+    *count_out += of_0_3.unfit + of_0_3.unnamed;
+    return ok;
+}
+
 static bool count_kept(struct retrying *it, const struct ledger_record *which, struct err *err)
 {
     struct ledger *ledger = it->survey->ledger;
-    int64_t before = count_told(it);
-    struct ledger_left_out all_of_0_3 = {0};
-    int64_t all = 0;
+    const int64_t until = left_out_until(it, which);
+    const int64_t before = count_told(it);
+    int64_t all;
+    int64_t of_today;
 
-    if (!ledger_retry_reasons(ledger, which, it->unsure_until, take_records, it, err) ||
-        !ledger_refused_reasons(ledger, which, it->unsure_until, take_rows, it, &it->of_0_3, err) ||
-        !ledger_retry_reasons(ledger, which, 0, take_count, &all, err) ||
-        !ledger_refused_reasons(ledger, which, 0, take_count, &all, &all_of_0_3, err)) {
+    if (!ledger_retry_reasons(ledger, which, until, take_records, it, err) ||
+        !ledger_refused_reasons(ledger, which, until, take_rows, it, &it->of_0_3, err) ||
+        !count_after(it, which, 0, &all, err) ||
+        !count_after(it, which, retry_old_until(it, which->topic), &of_today, err)) {
         return false;
     }
-    it->unsure += all + all_of_0_3.unfit + all_of_0_3.unnamed - (count_told(it) - before);
+    it->old += all - of_today;
+    it->unsure += of_today - (count_told(it) - before);
     return true;
 }
 
-static bool want_kept(const struct retrying *it, const struct ledger_record *which, struct err *err)
+static bool want_kept(struct retrying *it, const struct ledger_record *which, struct err *err)
 {
     struct ledger *ledger = it->survey->ledger;
 
-    return ledger_retry_want(ledger, which, it->unsure_until, err) &&
-           ledger_refused_want(ledger, which, it->unsure_until, err);
+    return ledger_retry_want(ledger, which, left_out_until(it, which), err) &&
+           ledger_refused_want(ledger, which, left_out_until(it, which), err);
+}
+
+/* Calls `take` for all records: at once, or by topics if some of these have old ones. */
+static bool take_all(struct retrying *it,
+                     bool (*take)(struct retrying *it, const struct ledger_record *which,
+                                  struct err *err),
+                     struct err *err)
+{
+    const struct ledger_inputs *inputs = &it->survey->inputs;
+    struct ledger_record which = {.partition = -1, .offset = -1};
+    bool has_old = false;
+    bool ok = true;
+
+    for (size_t i = 0; i < inputs->count; i++) {
+        has_old |= it->old_until[i] > 0;
+    }
+    if (!has_old) {
+        return take(it, &which, err);
+    }
+    for (size_t i = 0; ok && i < inputs->count; i++) {
+        which.topic = inputs->items[i].topic;
+        ok = inputs->items[i].partition > 0 || take(it, &which, err);
+    }
+    return ok;
 }
 
 static bool refuse_offset(const struct config *config, const struct command_line_offset *given,
@@ -164,231 +191,29 @@ static bool look_in_ledger(struct retrying *it, struct err *err)
                        "this job has no SQL. To send its input again from a record on: %s",
                        advice_command("rewind --to TOPIC[PARTITION]=OFFSET").text);
     }
+    it->old_until = mem_array(survey->inputs.count, sizeof(*it->old_until));
     if (survey->line.assume != ASSUME_MISSING &&
-        !ledger_retry_unsure_until(survey->ledger, &it->unsure_until, err)) {
+        (!ledger_retry_unsure_until(survey->ledger, &it->unsure_until, err) ||
+         !old_rows_find_batches(it->survey, it->old_until, err))) {
         return false;
     }
     if (survey->line.offset_count == 0) {
-        return count_kept(it, NULL, err);
+        return take_all(it, count_kept, err);
     }
     for (size_t i = 0; i < survey->line.offset_count; i++) {
         const struct command_line_offset *given = &survey->line.offsets[i];
         const struct ledger_record which = record_of(given);
-        int64_t before = count_told(it) + it->unsure;
+        int64_t before = count_found(it);
 
         if (!count_kept(it, &which, err)) {
             return false;
         }
-        it->in_errors[i] = count_told(it) + it->unsure == before;
+        it->in_errors[i] = count_found(it) == before;
         if (it->in_errors[i] && config_inputs_has(survey->config, given->topic)) {
             return refuse_offset(survey->config, given, err);
         }
     }
     return true;
-}
-
-/* ---- what an error topic has ---- */
-
-static bool take_back(const struct retrying *it, const rd_kafka_message_t *message,
-                      struct ledger_error_record *from, enum ledger_aside aside, struct err *err)
-{
-    struct ledger_record *record = &from->record;
-    rd_kafka_timestamp_type_t type;
-    size_t size = 0;
-    bool ok;
-
-    record->timestamp_ms = rd_kafka_message_timestamp(message, &type);
-    if (aside == LEDGER_ASIDE_GONE && type == RD_KAFKA_TIMESTAMP_LOG_APPEND_TIME) {
-        return err_set(
-            err, ERR_DECISION, 0,
-            "'%s' has message.timestamp.type=LogAppendTime, so its records have lost "
-            "their own times, and the SQL would see wrong ones. Only those go through "
-            "the SQL again that the ledger still has: leave --record out. Set CreateTime "
-            "for records to come",
-            from->error_topic);
-    }
-    if (!it->wants) {
-        return true;
-    }
-    record->key = message->key;
-    record->key_size = message->key == NULL ? -1 : (int64_t)message->key_len;
-    record->value = message->payload;
-    record->value_size = message->payload == NULL ? -1 : (int64_t)message->len;
-    record->headers = record_headers_pack_input(message, &size);
-    record->headers_size = record->headers == NULL ? -1 : (int64_t)size;
-    ok = ledger_retry_take_back(it->survey->ledger, from, survey_wall_ms(), err);
-    free((void *)(uintptr_t)record->headers);
-    return ok;
-}
-
-/* The record names its offset in an input. */
-static bool judge_record(struct retrying *it, const rd_kafka_message_t *message,
-                         struct ledger_error_record *from, struct survey_partition *partition,
-                         struct err *err)
-{
-    enum ledger_aside aside;
-
-    if (!ledger_retry_find(it->survey->ledger, from, &aside, err)) {
-        return false;
-    }
-    if (aside == LEDGER_ASIDE_TRIED) {
-        it->tried++;
-    } else if (aside == LEDGER_ASIDE_VOID) {
-        it->read_again++;
-    } else if (from->batch <= it->unsure_until) {
-        it->unsure++;
-    } else if (it->wanted == ERRORS_MAX) {
-        it->is_full = true;
-        partition->until = message->offset + 1; /* the others end at their next record */
-    } else {
-        it->wanted++;
-        return take_back(it, message, from, aside, err);
-    }
-    return true;
-}
-
-/* As rows_json begins it. */
-static bool is_row(const rd_kafka_message_t *message)
-{
-    static const char BEGINNING[] = "{\"table\":\"db.";
-
-    return message->key == NULL && message->len > strlen(BEGINNING) &&
-           memcmp(message->payload, BEGINNING, strlen(BEGINNING)) == 0;
-}
-
-static bool judge_row(struct retrying *it, const rd_kafka_message_t *message,
-                      const struct provenance *provenance, struct err *err)
-{
-    const struct ledger_error_row from = {
-        .batch = provenance->batch,
-        .incarnation = provenance->incarnation,
-        .position = provenance->offset,
-        .value = {.at = message->payload, .size = (int64_t)message->len},
-    };
-    enum ledger_aside aside;
-    bool is_of_0_3;
-
-    if (!ledger_refused_find(it->survey->ledger, &from, &aside, err) ||
-        !ledger_refused_is_of_0_3(it->survey->ledger, &from, &is_of_0_3, err)) {
-        return false;
-    }
-    if (aside == LEDGER_ASIDE_TRIED) {
-        it->tried++;
-    } else if (aside == LEDGER_ASIDE_VOID) {
-        it->read_again++;
-    } else if (from.batch <= it->unsure_until) {
-        it->unsure++;
-    } else if (aside == LEDGER_ASIDE_GONE) {
-        it->rows_gone++;
-    } else if (is_of_0_3 && !it->is_named) {
-        it->of_0_3.unnamed++;
-    } else {
-        it->rows++;
-        return !it->wants || ledger_refused_want_one(it->survey->ledger, &from, err);
-    }
-    return true;
-}
-
-static bool on_error_record(void *arg, struct survey_partition *partition,
-                            const rd_kafka_message_t *message, struct err *err)
-{
-    struct retrying *it = arg;
-    struct provenance provenance;
-    char *reason = NULL;
-    bool ok = true;
-
-    it->found++;
-    if (!record_headers_input(message, &provenance, &reason) ||
-        strcmp(provenance.job, it->survey->job) != 0) {
-        it->others++;
-    } else if (strncmp(provenance.ledger, ledger_identity(it->survey->ledger)->uuid,
-                       PROVENANCE_LEDGER_SIZE - 1) != 0) {
-        it->read_again++; /* a new ledger begins anew */
-    } else if (provenance.topic[0] == '\0' && is_row(message)) {
-        ok = judge_row(it, message, &provenance, err);
-    } else if (provenance.topic[0] == '\0') {
-        it->unnamed++;
-    } else {
-        struct ledger_error_record from = {.record = {.topic = provenance.topic,
-                                                      .partition = provenance.partition,
-                                                      .offset = provenance.offset},
-                                           .batch = provenance.batch,
-                                           .incarnation = provenance.incarnation,
-                                           .reason = reason,
-                                           .error_topic = partition->topic,
-                                           .error_partition = partition->partition};
-
-        ok = judge_record(it, message, &from, partition, err);
-    }
-    free(reason);
-    return ok;
-}
-
-static bool is_asked(const void *arg, const struct survey_partition *partition)
-{
-    const struct survey *survey = arg;
-
-    return strcmp(partition->topic, survey->also) == 0;
-}
-
-static bool choose_records(const struct command_line_offset *wanted,
-                           struct survey_partition *partition, struct err *err)
-{
-    int64_t start = partition->log[OFFSET_LOG_START];
-    int64_t end = partition->log[OFFSET_LOG_END];
-
-    if (wanted->partition >= 0 && wanted->partition != partition->partition) {
-        return true;
-    }
-    partition->from = wanted->offset < 0 ? start : wanted->offset;
-    partition->until = wanted->offset < 0 ? end : wanted->offset + 1;
-    return (partition->from >= start && partition->until <= end) ||
-           err_set(err, ERR_USAGE, 0,
-                   "%s[%d] has the offsets %" PRId64 " to %" PRId64 ", and not %" PRId64,
-                   partition->topic, (int)partition->partition, start, end - 1, wanted->offset);
-}
-
-static bool read_error_topic(struct retrying *it, const struct command_line_offset *wanted,
-                             struct err *err)
-{
-    struct survey *survey = it->survey;
-    const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
-    int32_t partitions;
-    bool ok;
-
-    survey->also = wanted->topic;
-    if (!survey_ask_topics(survey, err)) {
-        return false;
-    }
-    partitions = survey_partitions(survey, SIDE_OUTPUTS, wanted->topic);
-    if (partitions == 0 || partitions <= wanted->partition) {
-        return err_set(
-            err, ERR_USAGE, 0, "there is no %s '%s'%s",
-            partitions == 0 ? "topic" : "such partition of", wanted->topic,
-            partitions == 0 ? ", neither among the job's inputs nor as a dead-letter topic" : "");
-    }
-    survey_keep(survey, SIDE_OUTPUTS, is_asked, survey);
-    ok = survey_ask_stable(survey, err);
-    for (size_t i = 0; ok && i < outputs->count; i++) {
-        ok = choose_records(wanted, &outputs->items[i], err);
-    }
-    it->found = 0;
-    it->is_named = wanted->offset >= 0;
-    return ok &&
-           survey_read(survey, SIDE_OUTPUTS, CLIENT_OUTPUT_COMMITTED, on_error_record, it, err) &&
-           (wanted->offset < 0 || it->found > 0 ||
-            err_set(err, ERR_USAGE, 0, "%s[%d] has no record at offset %" PRId64, wanted->topic,
-                    (int)wanted->partition, wanted->offset));
-}
-
-static bool look_in_errors(struct retrying *it, struct err *err)
-{
-    bool ok = true;
-
-    for (size_t i = 0; ok && i < it->survey->line.offset_count; i++) {
-        ok = !it->in_errors[i] || read_error_topic(it, &it->survey->line.offsets[i], err);
-    }
-    return ok;
 }
 
 /* ---- doing it ---- */
@@ -397,7 +222,7 @@ static bool put_wanted(struct retrying *it, struct err *err)
 {
     const struct command_line *line = &it->survey->line;
     struct ledger *ledger = it->survey->ledger;
-    bool ok = ledger_begin(ledger, err) && (line->offset_count > 0 || want_kept(it, NULL, err));
+    bool ok = ledger_begin(ledger, err) && (line->offset_count > 0 || take_all(it, want_kept, err));
 
     for (size_t i = 0; ok && i < line->offset_count; i++) {
         const struct ledger_record which = record_of(&line->offsets[i]);
@@ -405,7 +230,7 @@ static bool put_wanted(struct retrying *it, struct err *err)
         ok = it->in_errors[i] || want_kept(it, &which, err);
     }
     it->wants = true;
-    ok = ok && look_in_errors(it, err) &&
+    ok = ok && retry_look_in_errors(it, err) &&
          (it->records + it->wanted == 0 ||
           ledger_event(ledger, EVENT_OPERATOR, 0, survey_wall_ms(), err,
                        "%" PRId64 " records that were set aside shall go through the SQL again",
@@ -432,6 +257,9 @@ static void tell_errors(const struct retrying *it)
          "left out, as the database may have their rows: a ledger that is lost may have "
          "retried them. Look there. If a row is missing, name its record with --record, "
          "and add --assume missing"},
+        {it->old,
+         "left out, as their topic was created again since. The table compares "
+         "kafka_offset, so they could replace rows of the new topic. Insert them yourself"},
         {it->unnamed, "left out, as they don't say which input record they are: an earlier "
                       "version has written them. Those that the ledger still has go through "
                       "the SQL without --record"},
@@ -457,7 +285,7 @@ static void tell_errors(const struct retrying *it)
     if (it->is_full) {
         answer_add(&it->survey->answer,
                    "There are more. One call takes %s: call it again for the next ones.",
-                   text_number(ERRORS_MAX, number));
+                   text_number(RETRY_ERRORS_MAX, number));
     }
 }
 
@@ -480,10 +308,9 @@ static void tell_retry(const struct retrying *it)
     }
     survey->nothing = records + it->rows == 0;
     if (survey->nothing) {
-        answer_add(&survey->answer,
-                   survey->line.offset_count == 0 && count_told(it) + it->unsure == 0
-                       ? "The ledger has no record that was set aside."
-                       : "No record is left that could go through the SQL again.");
+        answer_add(&survey->answer, survey->line.offset_count == 0 && count_found(it) == 0
+                                        ? "The ledger has no record that was set aside."
+                                        : "No record is left that could go through the SQL again.");
     }
 }
 
@@ -494,12 +321,13 @@ static bool retry_from_ledger(struct survey *survey, struct err *err)
 
     it.in_errors = mem_array(survey->line.offset_count, sizeof(bool));
     ok = survey_open_ledger(survey, err) && look_in_ledger(&it, err) &&
-         (survey->line.yes ? put_wanted(&it, err) : look_in_errors(&it, err));
+         (survey->line.yes ? put_wanted(&it, err) : retry_look_in_errors(&it, err));
 
     if (ok) {
         tell_retry(&it);
     }
     free(it.in_errors);
+    free(it.old_until);
     return ok;
 }
 
@@ -523,7 +351,6 @@ static bool retry_records(struct survey *survey, struct err *err)
             "against an older one of its millisecond. So it is with a row in which these "
             "columns are NULL, since they were added later. If that can happen, choose records "
             "with --record; for a copy of a database, repair is the safer command.");
-        ok = old_rows_warn_of_retry(survey, err);
     }
     return ok;
 }

@@ -21,6 +21,7 @@ struct old_rows {
     struct database_admin *admin; /* NULL = the table is in the ledger */
     const struct target *target;
     char *where; /* SQL: the row may have an offset of the old topic */
+    bool compares_offsets;
 };
 
 /* What the table does with kafka_offset, from the least harmful use on. */
@@ -122,7 +123,8 @@ static void old_rows_tell(const struct old_rows *rows, enum offset_use use, stru
 static bool old_rows_judge(struct old_rows *rows, struct err *harm, struct err *err)
 {
     const struct table_def *def = rows->target->def;
-    const enum offset_use use = table_use(def, rows->survey->config->table.version);
+    const struct config *config = rows->survey->config;
+    const enum offset_use use = table_use(def, config->table.version);
     const struct column *topic;
     const char *offset;
     bool exist = false;
@@ -130,16 +132,18 @@ static bool old_rows_judge(struct old_rows *rows, struct err *harm, struct err *
     if (use == OFFSET_UNUSED) {
         return true;
     }
-    if (rows->survey->config->on_bad_record != ON_BAD_RECORD_STOP || harm == NULL) {
+    if (harm == NULL) {
+        rows->compares_offsets = true;
+        return true;
+    }
+    /* The entries of oncesink_set_aside don't tell which topic of that name they are of. */
+    if (config->group_share && config->on_bad_record != ON_BAD_RECORD_STOP) {
         fprintf(stderr,
                 "warning: '%s' was created again, and the table %s compares kafka_offset. So don't "
                 "retry dead letters of the old topic: they may replace the new one's rows. Insert "
                 "them yourself.\n",
                 rows->topic, def->name);
         rows->survey->answer.lost.is_unknown = true;
-    }
-    if (harm == NULL) {
-        return true;
     }
     topic = use == OFFSET_WITHOUT_TOPIC ? NULL : def->parts[FROM_TOPIC];
     offset = def->parts[FROM_OFFSET]->sql_name;
@@ -155,8 +159,9 @@ static bool old_rows_judge(struct old_rows *rows, struct err *harm, struct err *
     return true;
 }
 
-/* harm->kind stays ERR_NONE if there is none, or if nothing tells. NULL: only retries matter. */
-static void old_rows_ask(struct survey *survey, const char *topic, struct err *harm)
+/* harm->kind stays ERR_NONE if there is none, or if nothing tells. NULL: only retries matter,
+ * and the result says whether the table compares their offsets. */
+static bool old_rows_ask(struct survey *survey, const char *topic, struct err *harm)
 {
     const struct config *config = survey->config;
     struct old_rows rows = {.survey = survey, .topic = topic};
@@ -171,7 +176,7 @@ static void old_rows_ask(struct survey *survey, const char *topic, struct err *h
                        "If the SQL puts offsets into a unique key, the new topic's "
                        "records overwrite the old one's rows.");
         }
-        return;
+        return false;
     }
     if (config->database != NULL) {
         rows.admin =
@@ -195,31 +200,38 @@ static void old_rows_ask(struct survey *survey, const char *topic, struct err *h
     pipeline_close(pipeline);
     ledger_close(scratch);
     database_admin_free(rows.admin);
+    return rows.compares_offsets;
 }
 
-bool old_rows_warn_of_retry(struct survey *survey, struct err *err)
+bool old_rows_find_batches(struct survey *survey, int64_t *batches_out, struct err *err)
 {
-    const char *told = "";
-    bool ok = true;
+    const struct ledger_inputs *inputs = &survey->inputs;
 
-    for (size_t i = 0; ok && i < survey->inputs.count; i++) {
-        const struct ledger_input *input = &survey->inputs.items[i];
-        struct ledger_beginning began;
+    for (size_t first = 0, end = 0; first < inputs->count; first = end) {
+        const char *topic = inputs->items[first].topic;
 
-        ok = ledger_input_began(survey->ledger, input, &began, err);
-        if (ok && began.after_batch > 0 && strcmp(told, input->topic) != 0) {
-            told = input->topic;
-            old_rows_ask(survey, told, NULL);
+        for (; end < inputs->count && strcmp(inputs->items[end].topic, topic) == 0; end++) {
+            struct ledger_beginning began;
+
+            if (!ledger_input_began(survey->ledger, &inputs->items[end], &began, err)) {
+                return false;
+            }
+            if (began.after_batch > batches_out[first]) {
+                batches_out[first] = began.after_batch;
+            }
+        }
+        if (batches_out[first] > 0 && !old_rows_ask(survey, topic, NULL)) {
+            batches_out[first] = 0;
         }
     }
-    return ok;
+    return true;
 }
 
 void old_rows_warn(struct survey *survey, const char *topic)
 {
     struct err harm = {0};
 
-    old_rows_ask(survey, topic, &harm);
+    (void)old_rows_ask(survey, topic, &harm);
     if (harm.kind != ERR_NONE) {
         fprintf(stderr, "warning: %s\n", harm.text);
         survey->answer.lost.is_unknown = true;
@@ -235,7 +247,7 @@ bool old_rows_check(struct survey *survey, const char *topic, struct err *err)
         old_rows_warn(survey, topic);
         return true;
     }
-    old_rows_ask(survey, topic, &harm);
+    (void)old_rows_ask(survey, topic, &harm);
     if (harm.kind != ERR_NONE) {
         *err = harm;
     }

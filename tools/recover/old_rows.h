@@ -14,8 +14,9 @@ MUST_CHECK bool old_rows_check(struct survey *survey, const char *topic, struct 
 /* The same, but it always only warns. */
 void old_rows_warn(struct survey *survey, const char *topic);
 
-/* A retried record of the old topic has such an offset, too. This warns of each input that the
- * ledger has forgotten. */
-MUST_CHECK bool old_rows_warn_of_retry(struct survey *survey, struct err *err);
+/* A retried record of the old topic has such an offset, too. `batches_out` is zeroed, and lies
+ * beside survey->inputs. At a topic's first partition it gets the last batch that has read a
+ * deleted topic of that name, if the topic's table compares offsets. */
+MUST_CHECK bool old_rows_find_batches(struct survey *survey, int64_t *batches_out, struct err *err);
 
 #endif

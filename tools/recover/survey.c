@@ -51,6 +51,20 @@ void survey_forget(struct survey *survey)
     answer_reset(&survey->answer);
 }
 
+/* A command that finds nothing to do says "start the service", which would stop again. */
+static void tell_last_stop(const struct survey *survey)
+{
+    struct err ignored;
+    char *refusal = NULL;
+
+    if (survey->nothing && !survey->is_quiet && survey->ledger != NULL &&
+        ledger_last_refusal(survey->ledger, &refusal, &ignored) && refusal != NULL) {
+        fprintf(stderr, "The job has stopped for something else. If that isn't fixed yet: %s\n",
+                advice_command("mend").text);
+    }
+    free(refusal);
+}
+
 int survey_run(int argc, char **argv, const struct command_line_usage *usage,
                bool (*command)(struct survey *survey, struct err *err))
 {
@@ -62,6 +76,9 @@ int survey_run(int argc, char **argv, const struct command_line_usage *usage,
     ok = survey_open(&survey, &err) && command(&survey, &err);
     if (ok && !survey.is_told) {
         answer_print(&survey.answer, &survey.line, survey.config, survey.nothing);
+    }
+    if (ok) {
+        tell_last_stop(&survey);
     }
     survey_forget(&survey);
     client_free_admins(survey.admin);

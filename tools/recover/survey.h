@@ -88,7 +88,6 @@ struct survey {
     struct ledger_outputs outputs;
     struct ledger_skipped skipped; /* survey_ask_skipped */
     struct outdated outdated;      /* outdated_ask */
-    bool needs_only_marks;         /* survey_ask_sql: as pipeline_needs_only_marks */
     bool replaces_file;            /* a file at the ledger's path is damaged or unused */
 
     struct database_admin *database_admin; /* NULL = not asked, or the job has no database */
@@ -160,7 +159,7 @@ MUST_CHECK bool survey_ask_database(struct survey *survey, bool beside, struct e
 /* Of a shared job with a database: fills `shared`. */
 MUST_CHECK bool survey_ask_shared(struct survey *survey, struct err *err);
 
-/* Sets database.fills_only_database, needs_only_marks and read_tables, by today's SQL. */
+/* Sets database.fills_only_database and read_tables, by today's SQL. */
 MUST_CHECK bool survey_ask_sql(struct survey *survey, struct err *err);
 
 /* Warns that the ledger deletes what later batches have set aside without a dead letter. */
@@ -173,7 +172,8 @@ MUST_CHECK bool survey_tell_retried(struct survey *survey, int64_t after_batch, 
 MUST_CHECK bool survey_check_database(const struct survey *survey, struct err *err);
 
 /* Sets `to` of each input to where it went on after the database's last batch, and its `began`.
- * Fills database.found.repeats. ERR_DECISION: that was another topic. */
+ * Fills database.found.repeats. `is_other` then says that `to` is an offset of a deleted topic.
+ * ERR_DECISION: as old_rows_check. */
 MUST_CHECK bool survey_follow_database(struct survey *survey, struct err *err);
 
 /* ---- topics and clusters ---- */

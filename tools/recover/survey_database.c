@@ -6,6 +6,7 @@
 #include "ledger/ledger_retry.h"
 #include "ledger/ledger_scratch.h"
 #include "parts/stage/pipeline.h"
+#include "recover/old_rows.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -55,21 +56,16 @@ bool survey_ask_sql(struct survey *survey, struct err *err)
     struct ledger *scratch = NULL;
     struct pipeline *pipeline = NULL;
     const struct config *config = survey->config;
-    /* A ledger that is there may have tables that don't fit today's SQL. */
-    bool is_asked =
-        config->database != NULL || (survey->ledger == NULL && config->pipeline_sql != NULL &&
-                                     config->delivery == DELIVERY_TRANSACTIONAL);
-    bool ok = !is_asked || (open_scratch(survey, &scratch, err) &&
-                            pipeline_open(config, scratch, 0, &pipeline, err));
+    bool ok = config->database == NULL || (open_scratch(survey, &scratch, err) &&
+                                           pipeline_open(config, scratch, 0, &pipeline, err));
 
     survey->database.fills_only_database = pipeline != NULL && pipeline_is_for_database(pipeline);
-    survey->needs_only_marks = pipeline != NULL && pipeline_needs_only_marks(config, pipeline);
     free(survey->read_tables);
     survey->read_tables =
         pipeline == NULL || pipeline->sql == NULL ? NULL : user_sql_read_tables(pipeline->sql);
     pipeline_close(pipeline);
     ledger_close(scratch);
-    return ok || config->database == NULL; /* SQL that needs a lost table doesn't compile */
+    return ok;
 }
 
 bool survey_tell_unsent(struct survey *survey, int64_t after_batch, struct err *err)
@@ -109,18 +105,45 @@ bool survey_check_database(const struct survey *survey, struct err *err)
                                    database_admin_name(survey->database_admin), err);
 }
 
+/* The database was restored to before a `forget`. So all of today's topic is missing there, and the
+ * old topic's rows are as they were before. */
+static bool follow_forgotten_input(struct survey *survey, struct survey_partition *partition,
+                                   struct err *err)
+{
+    if (partition->began < 0) {
+        partition->began = partition->log[OFFSET_LOG_START];
+    }
+    partition->to = partition->began;
+    survey->answer.lost.is_unknown = true;
+    if (partition->partition > 0) {
+        return true;
+    }
+    fprintf(stderr,
+            "%s was created again after the database's last batch. The job reads the new topic "
+            "again, but the old one's later records are lost.\n",
+            partition->topic);
+    return old_rows_check(survey, partition->topic, err);
+}
+
 /* `then`: the partition as the database has it. */
-static bool follow_known_input(struct survey_partition *partition, const struct ledger_input *then,
-                               struct err *err)
+static bool follow_known_input(struct survey *survey, struct survey_partition *partition,
+                               const struct ledger_input *then, struct err *err)
 {
     const char *id = survey_topic_id(partition);
+    const bool is_deleted =
+        then->topic_id[0] != '\0' && id[0] != '\0' && strcmp(then->topic_id, id) != 0;
 
-    if (then->topic_id[0] != '\0' && id[0] != '\0' && strcmp(then->topic_id, id) != 0) {
-        return err_set(err, ERR_DECISION, 0,
-                       "the offsets in the database are of another topic than today's '%s': where "
-                       "to go on can't be proved. To start over: %s",
-                       partition->topic, advice_command("restart-from-beginning").text);
+    if (is_deleted && partition->input != NULL && !partition->is_other &&
+        survey->database.verdict == ROWS_BEHIND) {
+        return follow_forgotten_input(survey, partition, err);
     }
+    if (is_deleted && partition->partition == 0) {
+        fprintf(
+            stderr,
+            "%s was deleted and created again. To read the new topic, run this afterwards: %s\n",
+            partition->topic, advice_command("forget --input %s", partition->topic).text);
+    }
+    partition->is_other = is_deleted;
     partition->to = then->next_offset;
     if (then->began_offset >= 0) {
         partition->began = then->began_offset;
@@ -160,7 +183,7 @@ bool survey_follow_database(struct survey *survey, struct err *err)
 
         partition->began = partition->input == NULL ? -1 : partition->input->began_offset;
         if (at >= 0) {
-            ok = follow_known_input(partition, &then.items[at], err);
+            ok = follow_known_input(survey, partition, &then.items[at], err);
         } else {
             follow_new_input(survey, partition);
         }

@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "config/config_inputs.h"
 #include "formats/framing.h"
+#include "ledger/ledger_scratch.h"
 #include "sql/user_sql_text.h"
 #include "parts/stage/bad_records.h"
 #include "parts/stage/table_check.h"
@@ -159,10 +160,21 @@ bool pipeline_is_for_database(const struct pipeline *pipeline)
     return pipeline->sql == NULL || user_sql_fills_only_database(pipeline->sql);
 }
 
-bool pipeline_needs_only_marks(const struct config *config, const struct pipeline *pipeline)
+/* SQL that needs a table of the lost ledger doesn't compile in a new one. */
+bool pipeline_needs_only_marks(const struct config *config)
 {
-    return config->delivery == DELIVERY_TRANSACTIONAL && config->database == NULL &&
-           pipeline->table == NULL && !user_sql_has_tables(pipeline->sql);
+    struct ledger *scratch = NULL;
+    struct pipeline *pipeline = NULL;
+    struct err ignored;
+    bool needs = config->delivery == DELIVERY_TRANSACTIONAL && config->database == NULL &&
+                 config->output_table == NULL && config->pipeline_sql != NULL &&
+                 ledger_scratch_open("", config->job_name, false, &scratch, &ignored) &&
+                 pipeline_open(config, scratch, 0, &pipeline, &ignored) &&
+                 !user_sql_has_tables(pipeline->sql);
+
+    pipeline_close(pipeline);
+    ledger_close(scratch);
+    return needs;
 }
 
 bool pipeline_sends(const struct pipeline *pipeline)

@@ -33,8 +33,8 @@ void pipeline_close(struct pipeline *pipeline);
 bool pipeline_is_for_database(const struct pipeline *pipeline);
 
 /* The group's marks have all that the job needs to go on: it is transactional, and its SQL has no
- * table, in the ledger or in a database. */
-bool pipeline_needs_only_marks(const struct config *config, const struct pipeline *pipeline);
+ * table, in the ledger or in a database. This compiles the SQL, in a ledger of its own. */
+bool pipeline_needs_only_marks(const struct config *config);
 
 /* Its SQL inserts into `output`. */
 bool pipeline_sends(const struct pipeline *pipeline);

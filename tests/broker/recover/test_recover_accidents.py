@@ -5,11 +5,12 @@ Each test is one accident that once misled the tool. crash/test_accidents.py dra
 
 import datetime
 import re
+import signal
 import time
 
 import pytest
 
-from accidents import COMMAND, PASS_ON, PLAIN, Day, Operator, encoded
+from accidents import BY_OFFSET, COMMAND, PASS_ON, PLAIN, Day, Operator, encoded
 from kafka import Kafka
 from trouble import await_true
 
@@ -70,7 +71,9 @@ def test_rewind_counts_what_a_newer_ledger_has_delivered(new_day, kind, has_grou
     assert "Up to 41 records" in done.text and f"reconcile {day.service.file}" in done.complaint, done
     Operator(day).recover()
     missing, doubled = day.compare()
-    assert not missing and len(doubled) <= 41
+    # Elsewhere the next start finds the ledger stale, and reconcile takes the rewind back.
+    again = [38, *range(40, 80)] if (kind, has_group) == ("transactional", False) else []
+    assert (missing, doubled) == ([], sorted(again)), day.told()
 
 
 def test_each_command_that_moves_offsets_notices_a_ledger_that_only_the_outputs_show_as_outdated(new_day):
@@ -165,6 +168,17 @@ def test_transactional_sql_without_tables_is_rebuilt_from_its_marks(new_day):
     assert (operator.done, operator.refused) == (["rebuild"], [])
     day.assert_each_once()
     assert day.tool("verify").code == 0
+
+
+def test_check_and_reconcile_advise_rebuild_for_transactional_sql_without_tables(new_day):
+    day = new_day("transactional-sql")
+    deliver(day, 10)
+    day.lose_ledger()
+    checked = day.call(f"oncesinkd --check=brokers {day.service.file}")
+    assert day.run() == 77
+    for answer in checked, day.tool("reconcile"):
+        assert "recover rebuild" in answer.text + answer.complaint, answer
+    assert "restart-from-beginning" not in day.told()
 
 
 def test_sql_is_not_rebuilt_between_two_slices_or_with_tables_or_in_idempotent_mode(new_day):
@@ -267,12 +281,57 @@ def test_a_restart_without_the_ledger_warns_of_the_old_rows(new_day):
     assert "would overwrite" in day.tool("restart-from-beginning").complaint
 
 
-def test_forget_and_retry_warn_of_dead_letters_with_old_offsets(new_day):
-    day = new_day("postgres-by-offset", settings={"on.bad.record": "set-aside"})
-    day.send_bad()
+@pytest.mark.parametrize("named", [False, True])
+def test_retry_leaves_out_the_dead_letters_of_a_deleted_topic(new_day, named):
+    day = new_day("postgres-by-offset", partitions=1, settings={"on.bad.record": "set-aside"})
+    day.run_sql("ALTER TABLE t ADD CONSTRAINT refuses CHECK (n NOT IN (0, 11))")
+    refill(day)     # 0 has the offset of 10
+    Operator(day).recover()
+    day.run_sql("ALTER TABLE t DROP CONSTRAINT refuses")
+    done = do(day, "retry", *["--record", day.errors] * named)
+    assert "1: left out, as their topic was created again" in done.text, done
+    day.must_run()
+    day.assert_each_once(but=[0])
+
+
+def test_forget_warns_a_shared_job_of_dead_letters_with_old_offsets(new_day):
+    day = new_day("shared-postgres", settings={"database": BY_OFFSET, "on.bad.record": "set-aside"})
+    refill(day)
+    assert "don't retry" in day.tool("forget", "--input", day.input).complaint
+
+
+@pytest.mark.parametrize("kind", ["postgres", "postgres-by-offset"])
+@pytest.mark.parametrize("habit", ["mend", "log"])
+def test_a_database_that_is_restored_to_before_a_forget_gets_the_new_topic_again(new_day, kind, habit):
+    day = new_day(kind)
+    deliver(day, 10)
+    day.back_up()
     refill(day)
     Operator(day).recover()
-    assert "don't retry" in day.told() and "don't retry" in day.tool("retry").complaint
+    day.restore_database()
+    operator = Operator(day, habit=habit).recover()
+    assert operator.refused == [] and "restart-from-beginning" not in day.told(), day.told()
+    assert day.assert_as_announced() == (list(range(10, 20)), [])
+    assert day.tool("verify").code == 0
+
+
+@pytest.mark.parametrize("accident", ["lose_ledger", "restore_ledger"])
+def test_a_ledger_that_follows_the_database_leaves_a_recreated_input_to_forget(new_day, accident):
+    day = new_day("postgres-by-offset")
+    deliver(day, 10)
+    day.back_up()
+    refill(day)
+    getattr(day, accident)()
+    assert Operator(day).recover().done[1:] == ["UPDATE", f"forget --input {day.input}"], day.told()
+    day.assert_each_once()
+
+
+def test_a_command_that_has_nothing_to_do_tells_that_the_job_has_stopped_for_something_else(new_day):
+    day = new_day("mirror")
+    refill(day)
+    assert day.tool("accept-loss").complaint == ""
+    assert day.run() == 77
+    assert f"mend {day.service.file}" in day.tool("accept-loss").complaint
 
 
 def test_forget_counts_what_the_new_topic_has_lost_already(new_day):
@@ -305,6 +364,21 @@ def test_partitions_that_a_recreated_input_lacks_are_retired_until_they_come_bac
     assert len(Operator(day).recover().done) == day.is_shared
     day.assert_each_once()
     assert day.tool("verify").code == 0
+
+
+def test_an_idle_job_does_not_read_a_refilled_input_at_its_old_offsets(new_day):
+    """The job is frozen, so it never sees the topic missing or short."""
+    day = new_day("mirror")
+    day.send(10)
+    day.start()
+    await_true("the records are copied", lambda: len(day.got()) == 10)
+    day.service.process.send_signal(signal.SIGSTOP)
+    day.recreate_input()
+    day.send(200)
+    day.service.process.send_signal(signal.SIGCONT)
+    assert day.finish() == 77 and len(day.got()) == 10, day.told()
+    Operator(day).recover()
+    day.assert_each_once()
 
 
 def test_a_job_starts_over_with_fewer_partitions(new_day):
