@@ -37,6 +37,34 @@ bool ledger_retry_want(struct ledger *ledger, const struct ledger_record *which,
         wanted->topic, wanted->partition, wanted->offset, after_batch);
 }
 
+bool ledger_retry_cancel(struct ledger *ledger, const char *topic, int64_t *count_out,
+                         struct err *err)
+{
+    const int64_t before = sqlite3_total_changes64(ledger->db);
+    bool ok;
+
+    assert(ledger->in_transaction);
+    ok = ledger_run(ledger, err,
+                    "UPDATE oncesink_set_aside SET retry = NULL WHERE retry = 0 AND topic = ?",
+                    topic) &&
+         ledger_run(ledger, err,
+                    "UPDATE oncesink_refused_row SET retry = NULL WHERE retry = 0 AND topic = ?",
+                    topic);
+    *count_out = sqlite3_total_changes64(ledger->db) - before;
+    return ok;
+}
+
+/* Where brokers tell no topic ids, only the jump of `forget` shows it. */
+bool ledger_retry_old_until(struct ledger *ledger, const char *topic, int64_t *batch_out,
+                            struct err *err)
+{
+    return ledger_ask(ledger, batch_out, err,
+                      "SELECT max(batch) FROM (SELECT recreated_after AS batch FROM oncesink_input "
+                      "WHERE topic = ?1 UNION ALL SELECT batch FROM oncesink_jump "
+                      "WHERE topic = ?1 AND to_offset < from_offset AND rewound = 0)",
+                      topic);
+}
+
 bool ledger_retry_unsure_until(struct ledger *ledger, int64_t *batch_out, struct err *err)
 {
     return ledger_ask(ledger, batch_out, err, "SELECT unsure_until FROM oncesink_database");

@@ -24,6 +24,14 @@ MUST_CHECK bool ledger_retry_reasons(struct ledger *ledger, const struct ledger_
 MUST_CHECK bool ledger_retry_want(struct ledger *ledger, const struct ledger_record *which,
                                   int64_t after_batch, struct err *err);
 
+/* [txn] The topic's wanted records and rows are only kept again. *count_out: so many. */
+MUST_CHECK bool ledger_retry_cancel(struct ledger *ledger, const char *topic, int64_t *count_out,
+                                    struct err *err);
+
+/* The batches up to this one have read a deleted topic of that name. 0 = none has. */
+MUST_CHECK bool ledger_retry_old_until(struct ledger *ledger, const char *topic, int64_t *batch_out,
+                                       struct err *err);
+
 /* A lost or later ledger may have retried what the batches up to this one have set aside, or read
  * it again (D5, the state beside the offsets). 0 = there are no such batches. */
 MUST_CHECK bool ledger_retry_unsure_until(struct ledger *ledger, int64_t *batch_out,

@@ -18,6 +18,7 @@
 #include "recover/shared_database.h"
 
 #include "config/config_inputs.h"
+#include "ledger/ledger_retry.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -81,12 +82,31 @@ static bool find_old(struct survey *survey, struct err *err)
     return true;
 }
 
+/* [txn] A retry that still waits would write its rows with the old offsets. */
+static bool cancel_retries(struct survey *survey, bool are_harmful, struct err *err)
+{
+    int64_t count = 0;
+    bool ok = !are_harmful || ledger_retry_cancel(survey->ledger, survey->line.input, &count, err);
+
+    if (count > 0) {
+        answer_add(&survey->answer,
+                   "Dead letters of the old topic that waited for a retry: %" PRId64
+                   ". They stay set aside, since they could replace rows of the new one.",
+                   count);
+    }
+    return ok;
+}
+
 static bool begin_anew(struct survey *survey, bool keeps_marks, struct err *err)
 {
     const struct mark_text mark = survey_mark(survey);
+    const bool has_old_offsets = !survey->config->group_share &&
+                                 survey->partitions[SIDE_INPUTS].items[0].is_there &&
+                                 old_rows_compare_offsets(survey, survey->line.input);
     bool ok = (!ledger_identity(survey->ledger)->batch_by_mark || keeps_marks ||
                survey_write_marks(survey, &mark, err)) &&
               ledger_begin(survey->ledger, err) && moved_inputs_put(survey, err) &&
+              cancel_retries(survey, has_old_offsets, err) &&
               survey_take_cluster(survey, SIDE_INPUTS, err) && survey_note_answer(survey, err);
     return ledger_finish(survey->ledger, ok, err);
 }

@@ -45,6 +45,12 @@ static bool offsets_find_alone(struct survey *survey, int64_t *waiting_out, stru
     for (size_t i = 0; i < inputs->count; i++) {
         struct survey_partition *input = &inputs->items[i];
 
+        if (input->is_other) {
+            return err_set(err, ERR_DECISION, 0,
+                           "the offsets in the database are of another topic than today's '%s'. "
+                           "Let the job write a batch of it first",
+                           input->topic);
+        }
         input->to =
             ledger_skipped_pass(&survey->skipped, input->topic, input->partition, input->to);
     }

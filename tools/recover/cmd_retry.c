@@ -182,6 +182,35 @@ static bool refuse_offset(const struct config *config, const struct command_line
     return false;
 }
 
+static bool find_old_topics(struct retrying *it, struct err *err)
+{
+    struct survey *survey = it->survey;
+
+    it->old_until = mem_array(survey->inputs.count, sizeof(*it->old_until));
+    for (size_t i = 0; i < survey->inputs.count; i++) {
+        const struct ledger_input *input = &survey->inputs.items[i];
+        int64_t until = 0;
+
+        if (input->partition == 0 &&
+            !ledger_retry_old_until(survey->ledger, input->topic, &until, err)) {
+            return false;
+        }
+        if (until == 0 || !old_rows_compare_offsets(survey, input->topic)) {
+            continue;
+        }
+        if (survey->line.assume != ASSUME_MISSING) {
+            it->old_until[i] = until;
+            continue;
+        }
+        fprintf(stderr,
+                "warning: '%s' was created again, and its table compares kafka_offset. A record of "
+                "the old topic may replace a row of the new one.\n",
+                input->topic);
+        survey->answer.lost.is_unknown = true;
+    }
+    return true;
+}
+
 static bool look_in_ledger(struct retrying *it, struct err *err)
 {
     const struct survey *survey = it->survey;
@@ -191,10 +220,9 @@ static bool look_in_ledger(struct retrying *it, struct err *err)
                        "this job has no SQL. To send its input again from a record on: %s",
                        advice_command("rewind --to TOPIC[PARTITION]=OFFSET").text);
     }
-    it->old_until = mem_array(survey->inputs.count, sizeof(*it->old_until));
-    if (survey->line.assume != ASSUME_MISSING &&
-        (!ledger_retry_unsure_until(survey->ledger, &it->unsure_until, err) ||
-         !old_rows_find_batches(it->survey, it->old_until, err))) {
+    if (!find_old_topics(it, err) ||
+        (survey->line.assume != ASSUME_MISSING &&
+         !ledger_retry_unsure_until(survey->ledger, &it->unsure_until, err))) {
         return false;
     }
     if (survey->line.offset_count == 0) {
@@ -257,9 +285,10 @@ static void tell_errors(const struct retrying *it)
          "left out, as the database may have their rows: a ledger that is lost may have "
          "retried them. Look there. If a row is missing, name its record with --record, "
          "and add --assume missing"},
-        {it->old,
-         "left out, as their topic was created again since. The table compares "
-         "kafka_offset, so they could replace rows of the new topic. Insert them yourself"},
+        {it->old, "left out, as their topic was created again since. The table compares "
+                  "kafka_offset, so they could replace rows of the new topic. Insert them "
+                  "yourself. If no such row can have a record's key, name the record with "
+                  "--record, and add --assume missing"},
         {it->unnamed, "left out, as they don't say which input record they are: an earlier "
                       "version has written them. Those that the ledger still has go through "
                       "the SQL without --record"},

@@ -1,7 +1,6 @@
 #include "recover/old_rows.h"
 
 #include "base/mem.h"
-#include "ledger/ledger_edit.h"
 #include "ledger/ledger_scratch.h"
 #include "parts/stage/pipeline.h"
 #include "sql/filled_tables.h"
@@ -189,7 +188,10 @@ static bool old_rows_ask(struct survey *survey, const char *topic, struct err *h
         rows.target = targets_find(output_table_targets(pipeline->table), topic);
         ok = old_rows_judge(&rows, harm, &err);
     }
-    if (!ok) {
+    if (!ok && harm == NULL) {
+        fprintf(stderr, "warning: the table of '%s' can't be checked: %s\n", topic, err.text);
+        rows.compares_offsets = true;
+    } else if (!ok) {
         fprintf(stderr,
                 "warning: the table of '%s' can't be checked. If a unique key or the version has "
                 "kafka_offset, the new topic's records overwrite old rows, or are dropped: %s\n",
@@ -203,28 +205,9 @@ static bool old_rows_ask(struct survey *survey, const char *topic, struct err *h
     return rows.compares_offsets;
 }
 
-bool old_rows_find_batches(struct survey *survey, int64_t *batches_out, struct err *err)
+bool old_rows_compare_offsets(struct survey *survey, const char *topic)
 {
-    const struct ledger_inputs *inputs = &survey->inputs;
-
-    for (size_t first = 0, end = 0; first < inputs->count; first = end) {
-        const char *topic = inputs->items[first].topic;
-
-        for (; end < inputs->count && strcmp(inputs->items[end].topic, topic) == 0; end++) {
-            struct ledger_beginning began;
-
-            if (!ledger_input_began(survey->ledger, &inputs->items[end], &began, err)) {
-                return false;
-            }
-            if (began.after_batch > batches_out[first]) {
-                batches_out[first] = began.after_batch;
-            }
-        }
-        if (batches_out[first] > 0 && !old_rows_ask(survey, topic, NULL)) {
-            batches_out[first] = 0;
-        }
-    }
-    return true;
+    return old_rows_ask(survey, topic, NULL);
 }
 
 void old_rows_warn(struct survey *survey, const char *topic)

@@ -14,9 +14,8 @@ MUST_CHECK bool old_rows_check(struct survey *survey, const char *topic, struct 
 /* The same, but it always only warns. */
 void old_rows_warn(struct survey *survey, const char *topic);
 
-/* A retried record of the old topic has such an offset, too. `batches_out` is zeroed, and lies
- * beside survey->inputs. At a topic's first partition it gets the last batch that has read a
- * deleted topic of that name, if the topic's table compares offsets. */
-MUST_CHECK bool old_rows_find_batches(struct survey *survey, int64_t *batches_out, struct err *err);
+/* A retried record of the old topic has such an offset, too. True: it could replace a row of the
+ * new topic, or the table can't be read. */
+bool old_rows_compare_offsets(struct survey *survey, const char *topic);
 
 #endif

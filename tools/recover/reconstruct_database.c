@@ -137,7 +137,16 @@ bool reconstruct_follow_database(struct reconstruct *it, struct err *err)
     }
     tell_what_is_lacking(it);
     for (size_t i = 0; i < survey->partitions[SIDE_INPUTS].count; i++) {
-        it->inputs[i].next = survey->partitions[SIDE_INPUTS].items[i].to;
+        const struct survey_partition *input = &survey->partitions[SIDE_INPUTS].items[i];
+
+        it->inputs[i].next = input->to;
+        survey->answer.lost.is_unknown |= input->is_other;
+        if (input->is_other && input->partition == 0) {
+            fprintf(stderr,
+                    "%s was deleted and created again, and its unread records are lost. To read "
+                    "the new topic, run this afterwards: %s\n",
+                    input->topic, advice_command("forget --input %s", input->topic).text);
+        }
     }
     it->result = (struct evidence_result){.batch = last, .settled = last};
     it->follows_database = it->writes_marks = it->must_decide = true;

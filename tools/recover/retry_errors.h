@@ -15,7 +15,7 @@ struct retrying {
     int64_t reasons;
     int64_t unsure_until; /* what the batches up to this one have set aside is left out; */
     int64_t unsure;       /* … so many records and rows, of the ledger and of error topics */
-    int64_t *old_until;   /* as old_rows_find_batches fills it; */
+    int64_t *old_until;   /* beside the ledger's inputs, at each topic's first partition; */
     int64_t old;          /* … so many records and rows are left out for that */
     bool *in_errors;      /* beside the offsets of the command line: an error topic has them */
     bool wants;           /* [txn] the ledger gets what is found there; else it is only counted */

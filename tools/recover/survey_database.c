@@ -137,12 +137,6 @@ static bool follow_known_input(struct survey *survey, struct survey_partition *p
         survey->database.verdict == ROWS_BEHIND) {
         return follow_forgotten_input(survey, partition, err);
     }
-    if (is_deleted && partition->partition == 0) {
-        fprintf(
-            stderr,
-            "%s was deleted and created again. To read the new topic, run this afterwards: %s\n",
-            partition->topic, advice_command("forget --input %s", partition->topic).text);
-    }
     partition->is_other = is_deleted;
     partition->to = then->next_offset;
     if (then->began_offset >= 0) {

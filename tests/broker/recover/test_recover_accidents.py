@@ -281,17 +281,49 @@ def test_a_restart_without_the_ledger_warns_of_the_old_rows(new_day):
     assert "would overwrite" in day.tool("restart-from-beginning").complaint
 
 
-@pytest.mark.parametrize("named", [False, True])
-def test_retry_leaves_out_the_dead_letters_of_a_deleted_topic(new_day, named):
+def with_old_dead_letter(new_day):
+    """Record 0 was refused. Record 10 has its offset in the new topic."""
     day = new_day("postgres-by-offset", partitions=1, settings={"on.bad.record": "set-aside"})
     day.run_sql("ALTER TABLE t ADD CONSTRAINT refuses CHECK (n NOT IN (0, 11))")
-    refill(day)     # 0 has the offset of 10
+    deliver(day, 10)
+    day.back_up()
+    day.recreate_input()
+    day.send(4)
+    return day
+
+
+@pytest.mark.parametrize("how", ["all", "dead letters", "database away", "restored ledger"])
+def test_retry_leaves_out_the_dead_letters_of_a_deleted_topic(new_day, how):
+    day = with_old_dead_letter(new_day)
     Operator(day).recover()
     day.run_sql("ALTER TABLE t DROP CONSTRAINT refuses")
-    done = do(day, "retry", *["--record", day.errors] * named)
-    assert "1: left out, as their topic was created again" in done.text, done
+    if how == "restored ledger":
+        day.restore_ledger()
+        Operator(day).recover()
+    options = {"dead letters": ["--record", day.errors],
+               "database away": ["--set", f"output.database={day.database.address}-gone"]}.get(how, [])
+    assert "1: left out, as their topic was created again" in do(day, "retry", *options).text, day.told()
     day.must_run()
+    day.assert_each_once(but=[0, 11] if how == "restored ledger" else [0])
+    assert "may replace a row" in day.tool("retry", "--record", f"{day.input}[0]:0", "--assume", "missing").complaint
+
+
+def test_forget_cancels_a_retry_of_the_old_topic(new_day):
+    day = with_old_dead_letter(new_day)
+    day.run_sql("ALTER TABLE t DROP CONSTRAINT refuses")
+    do(day, "retry")
+    Operator(day).recover()
+    assert "waited for a retry: 1." in day.told()
+    assert day.service.rows("SELECT retry FROM oncesink_refused_row")[0][0] is None
     day.assert_each_once(but=[0])
+
+
+def test_offsets_are_not_those_of_a_forgotten_topic(new_day):
+    day = new_day("postgres")
+    refill(day)
+    do(day, "forget", "--input", day.input)
+    refused = day.tool("offsets", "--connect")
+    assert refused.code == 77 and "another topic" in refused.complaint, refused
 
 
 def test_forget_warns_a_shared_job_of_dead_letters_with_old_offsets(new_day):
