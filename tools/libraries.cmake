@@ -138,7 +138,7 @@ endif()
 system_library(zlib ZLIB zlib zlib1g-dev zlib-devel)
 system_library(lz4 LZ4 liblz4 liblz4-dev lz4-devel)
 system_library(SASL SASL libsasl2 libsasl2-dev cyrus-sasl-devel)
-system_library(OpenSSL OPENSSL openssl libssl-dev openssl-devel)
+system_library(OpenSSL OPENSSL openssl>=3 libssl-dev openssl-devel)
 # Only their headers: a job loads these libraries when it needs them.
 system_library(libmicrohttpd MICROHTTPD libmicrohttpd libmicrohttpd-dev libmicrohttpd-devel)
 system_library(libcurl CURL libcurl libcurl4-openssl-dev libcurl-devel)

@@ -23,7 +23,7 @@ enum err_kind {
     /* the ledger is damaged, isn't a ledger, is of a newer version, or its file can't be used */
     ERR_LEDGER,
     ERR_LEDGER_FULL, /* the ledger's disk is full: wait, then try again */
-    ERR_LOCKED,      /* another process owns the ledger */
+    ERR_LOCKED,      /* another process owns the ledger, or ledger.topic is no longer ours */
     ERR_TEMPORARY,   /* a broker is away, slow or not ready yet: try again */
     /* whether some records arrived is unknown (R2, replacing a producer) */
     ERR_PRODUCER,

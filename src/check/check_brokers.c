@@ -16,6 +16,7 @@
 #include "core/transaction.h"
 #include "kafka/client.h"
 #include "kafka/create_topic.h"
+#include "kafka/group_members.h"
 #include "kafka/list_offsets.h"
 #include "kafka/topic_sides.h"
 #include "ledger/ledger.h"
@@ -383,6 +384,54 @@ static void check_shared_ids(struct check *check)
     free(id);
 }
 
+/* ---- ledger.topic ---- */
+
+static void check_standby_group(struct check *check, const char *group)
+{
+    enum group_use use;
+    struct err err;
+
+    if (group_members_ask_use(check->admin[SIDE_INPUTS], group, false, &check->patience, &use,
+                              &err)) {
+        check_say(check, "standby", group, "is the group of the job's processes, and has %s now",
+                  use == GROUP_USE_MEMBERS ? "some" : "none");
+    } else if (err.cause == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED) {
+        check_say(check, "standby", group, "is the group of the job's processes");
+        need(check, SIDE_INPUTS, "join it", "Read", "group", group);
+    }
+}
+
+static void check_ledger_topic(struct check *check)
+{
+    const char *topic = check->config->ledger_topic;
+    const bool ok = check->topic_fault.kind == ERR_NONE;
+    struct ledger_topic_look look = check->topic_look;
+
+    if (!ok) {
+        check_say(check, "pages", topic, "can't be used");
+        check_fault(check, "%s", check->topic_fault.text);
+    } else if (look.info.partitions == 0) {
+        check_say(check, "pages", topic, "isn't there: the job will create it");
+        if (!may_create(check, topic, 1, true)) {
+            need(check, SIDE_INPUTS, "create it", "Create", "topic", topic);
+        }
+    } else if (look.head.timeline.id[0] == '\0') {
+        check_say(check, "pages", topic, "has no ledger yet");
+    } else {
+        check_say(check, "pages", topic,
+                  "has the ledger as of batch %" PRId64 ", in %" PRId64 " KiB", look.head.batch,
+                  (int64_t)look.head.pages * look.head.page_size / 1024);
+    }
+    if (ok && look.info.partitions > 0) {
+        look.info.topic = check->config->ledger_topic;
+        check_rights(check, SIDE_OUTPUTS, &look.info);
+    }
+    if (look.info.replicas == 1) {
+        check_warn(check, "it has one replica: that broker's disk must not be lost with this one");
+    }
+    check_standby_group(check, topic);
+}
+
 /* ---- schema registry ---- */
 
 static void check_subject(struct check *check, struct schema_cache *schemas, const char *part)
@@ -437,6 +486,12 @@ static void say_untested(struct check *check, bool sends_rows)
                   "not tested on the transactional id '%s': that would fence a running job",
                   config->transactional_id);
     }
+    if (config->ledger_topic != NULL) {
+        check_say(check, "ACL", "Write, Read",
+                  "not tested on the transactional id and the group '%s': that would take the job "
+                  "over",
+                  config->ledger_topic);
+    }
     if (config->create_topics) {
         check_say(check, "ACL", "Read, Write", "not tested on topics that aren't there yet");
         check_say(check, "ACL", "Alter", "not tested: it is needed only to add partitions");
@@ -446,6 +501,25 @@ static void say_untested(struct check *check, bool sends_rows)
     }
 }
 
+/* If a start would restore the ledger, all checks look at a copy of that. */
+static bool find_ledger(struct check *check, struct config *config, struct err *err)
+{
+    if (config->ledger_topic == NULL) {
+        return true;
+    }
+    if (!ledger_topic_look(config, &check->patience, &check->topic_look, err)) {
+        check->topic_fault = *err;
+        return err->kind != ERR_TEMPORARY;
+    }
+    if (check->topic_look.restores) {
+        check->restored_path = mem_text(config->ledger_path);
+        if (!ledger_topic_read_copy(config, false, err)) {
+            check->topic_fault = *err;
+        }
+    }
+    return true;
+}
+
 bool check_open(struct check *check, struct config *config, bool sends_rows, FILE *out,
                 struct err *err)
 {
@@ -453,7 +527,8 @@ bool check_open(struct check *check, struct config *config, bool sends_rows, FIL
     for (enum side side = 0; side < SIDES; side++) {
         check->reach[side] = config_tools_reach(config, side);
     }
-    if (!client_new_admins(config, check->admin, err) || !find_topics(check, config, err)) {
+    if (!client_new_admins(config, check->admin, err) || !find_ledger(check, config, err) ||
+        !find_topics(check, config, err)) {
         return false;
     }
     check->default_topic = sends_rows ? pipeline_default_topic(config) : NULL;
@@ -462,6 +537,7 @@ bool check_open(struct check *check, struct config *config, bool sends_rows, FIL
 
 void check_close(struct check *check)
 {
+    free(check->restored_path);
     for (enum side side = 0; side < SIDES; side++) {
         free(check->reach[side]);
     }
@@ -502,6 +578,9 @@ bool check_brokers(struct config *config, bool sends_rows, FILE *out, struct err
         }
         if (config->database != NULL) {
             check_database(&check);
+        }
+        if (config->ledger_topic != NULL) {
+            check_ledger_topic(&check);
         }
         check_ledger(&check);
         say_untested(&check, sends_rows);

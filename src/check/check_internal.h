@@ -6,6 +6,7 @@
 #include "kafka/list_offsets.h"
 #include "kafka/topic_sides.h"
 #include "ledger/ledger.h"
+#include "parts/ledger_topic/ledger_topic.h"
 
 #include <librdkafka/rdkafka.h>
 #include <stdio.h>
@@ -21,10 +22,13 @@ struct check {
     struct patience patience;
     char *reach[SIDES];  /* for Kafka's tools (config_tools.h) */
     char *default_topic; /* of the rows that SQL sends; NULL = it sends none, or each names one */
-    char codec[CODEC_SIZE];       /* the ledger's, or that of a new one */
-    struct listed_offset fullest; /* the end of the input partition with the most offsets, */
-    int64_t fullest_offsets;      /* … and how many it has; 0 = all are empty */
-    bool has_shared_offsets;      /* the database of a shared job has some */
+    char codec[CODEC_SIZE];              /* the ledger's, or that of a new one */
+    struct listed_offset fullest;        /* the end of the input partition with the most offsets, */
+    int64_t fullest_offsets;             /* … and how many it has; 0 = all are empty */
+    bool has_shared_offsets;             /* the database of a shared job has some */
+    struct ledger_topic_look topic_look; /* with ledger.topic */
+    struct err topic_fault;              /* why a start would refuse that; ERR_NONE = it wouldn't */
+    char *restored_path; /* where a start would restore the ledger; NULL = it wouldn't */
     unsigned faults;
 };
 

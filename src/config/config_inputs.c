@@ -106,6 +106,7 @@ bool config_inputs_is_like_output(const struct config *config, const char *topic
 static bool may_be_chosen(const struct config *config, const char *topic)
 {
     return strncmp(topic, "__", 2) != 0 &&
+           (config->ledger_topic == NULL || strcmp(config->ledger_topic, topic) != 0) &&
            (config->two_clusters ||
             (strcmp(config->output_topic, topic) != 0 && strcmp(config->error_topic, topic) != 0));
 }

@@ -12,9 +12,9 @@ MUST_CHECK bool config_inputs_check_pattern(const char *pattern, struct err *err
 void config_inputs_split(struct config *config);
 
 /* Those of the topics in `there` that a pattern chooses, in their order. It never chooses topics
- * that begin with __, those of input.topics.exclude, nor, with one cluster, the one that
- * output.topic or error.topic names without {topic}. `too_long_out`: those that it would choose if
- * their outputs' names weren't longer than Kafka allows. strlist_deinit frees both. */
+ * that begin with __, those of input.topics.exclude, ledger.topic, nor, with one cluster, the one
+ * that output.topic or error.topic names without {topic}. `too_long_out`: those that it would
+ * choose if their outputs' names weren't longer than Kafka allows. strlist_deinit frees both. */
 void config_inputs_choose(const struct config *config, const struct strlist *there,
                           struct strlist *chosen_out, struct strlist *too_long_out);
 

@@ -168,3 +168,69 @@ bool config_topics_check_patterns(const struct config *config, struct err *err)
     }
     return true;
 }
+
+/* ---- ledger.topic ---- */
+
+bool config_topics_check_sending(const struct config *config, struct err *err)
+{
+    return config->ledger_topic == NULL || config->delivery == DELIVERY_TRANSACTIONAL ||
+           err_set(err, ERR_SETTINGS, 0,
+                   "%s: ledger.topic needs delivery.mode = transactional, since the job writes to "
+                   "topics: only a transaction stops a replaced machine that wakes up. Their "
+                   "consumers then need isolation.level=read_committed",
+                   config_row_origin(config, "ledger.topic"));
+}
+
+static bool is_written(const struct config *config, const char *topic)
+{
+    bool is = strcmp(config->output_topic, topic) == 0 || strcmp(config->error_topic, topic) == 0;
+
+    for (size_t i = 0; !is && i < config->input_topics.count; i++) {
+        char *output = config_topic_name(config->output_topic, config->input_topics.items[i]);
+        char *errors = config_topic_name(config->error_topic, config->input_topics.items[i]);
+
+        is = strcmp(output, topic) == 0 || strcmp(errors, topic) == 0;
+        free(output);
+        free(errors);
+    }
+    return is;
+}
+
+/* NULL = nothing is wrong. */
+static const char *ledger_topic_fault(const struct config *config)
+{
+    const char *topic = config->ledger_topic;
+
+    if (!config_topic_is_valid(topic) || config_topic_is_kafkas(topic)) {
+        return "must be a topic's name: letters, digits, '.', '_' and '-'";
+    }
+    if (config->group_share) {
+        return "can't go with group.share = true: a shared job loses nothing with its ledger";
+    }
+    if (config->two_clusters) {
+        return "can't go with output.bootstrap.servers: no transaction reaches that cluster, so "
+               "nothing stops a replaced machine that wakes up";
+    }
+    if (strlist_has(&config->input_topics, topic) || is_written(config, topic)) {
+        return "is an input, an output or a dead-letter topic of the job: give it another name";
+    }
+    if (strcmp(topic, config->group_id) == 0 || strcmp(topic, config->transactional_id) == 0 ||
+        (config->start_group != NULL && strcmp(topic, config->start_group) == 0)) {
+        return "is also the name of a group and of a transactional id. So it must differ from "
+               "group.id and transactional.id, which are job.name unless they are set";
+    }
+    return NULL;
+}
+
+/* pipeline_open checks what depends on the SQL. */
+bool config_topics_check_ledger(const struct config *config, struct err *err)
+{
+    const char *fault = config->ledger_topic == NULL ? NULL : ledger_topic_fault(config);
+
+    if (fault != NULL) {
+        return err_set(err, ERR_SETTINGS, 0, "%s: ledger.topic %s",
+                       config_row_origin(config, "ledger.topic"), fault);
+    }
+    return (config_stages_batches(config) && config->on_bad_record != ON_BAD_RECORD_SET_ASIDE) ||
+           config_topics_check_sending(config, err);
+}

@@ -397,6 +397,10 @@ static bool conclude(struct job *job, bool ok, struct err *err)
         log_warning("%s; batch %" PRId64 " is unsettled: the next start finishes it", err->text,
                     identity->batch);
     }
+    ledger_topic_explain(job->ledger_topic, err);
+    if (job->ledger_topic != NULL && err->kind == ERR_LOCKED) {
+        return false; /* the topic would get no event */
+    }
     if (err->kind != ERR_LEDGER && err->kind != ERR_LEDGER_FULL) {
         note_end(job, err->kind == ERR_DECISION ? EVENT_REFUSAL : EVENT_STOP, err->text);
     }
@@ -423,7 +427,8 @@ bool job_run(const struct job_options *options, struct err *err)
     job_tasks_add_first(job);
     ok = stop_init(&runtime->loop.stop, config->shutdown_graceful, config->shutdown_timeout_ms,
                    err) &&
-         job_open_ledger(job, err) && status_listen(job, err) && job_open_clients(job, err);
+         job_take_over(job, err) && job_open_ledger(job, err) && status_listen(job, err) &&
+         job_open_clients(job, err);
     if (ok) {
         job_tasks_add(job);
         log_notice("ready: job '%s', ledger %s (%.12s, batch %" PRId64 "), start %s%s",

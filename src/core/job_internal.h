@@ -5,6 +5,7 @@
 #include "core/job.h"
 #include "core/plan.h"
 #include "core/recovery.h"
+#include "parts/ledger_topic/ledger_topic.h"
 #include "parts/stage/stage.h"
 #include "parts/status/status.h"
 
@@ -22,14 +23,15 @@ struct job {
     struct recovery recovery;
     struct status *status; /* what others are told */
 
-    struct pipeline *pipeline; /* the pipeline; NULL = records are relayed as they are */
-    struct serde *serde;       /* of keys and values; NULL = SQL sees them as they are */
-    struct database *database; /* NULL = output.database isn't set */
-    struct staging *staging;   /* its batch that the ledger hasn't got yet; NULL = none */
-    struct next_batch next;    /* planned while the batch before is delivered */
-    struct read_ahead ahead;   /* reads its input */
-    bool retries;              /* stage_retry.c: records wait to go through the SQL again */
-    bool has_large_batches;    /* stage_memory.c: it works off a backlog of random keys */
+    struct ledger_topic *ledger_topic; /* NULL = the setting isn't there */
+    struct pipeline *pipeline;         /* the pipeline; NULL = records are relayed as they are */
+    struct serde *serde;               /* of keys and values; NULL = SQL sees them as they are */
+    struct database *database;         /* NULL = output.database isn't set */
+    struct staging *staging;           /* its batch that the ledger hasn't got yet; NULL = none */
+    struct next_batch next;            /* planned while the batch before is delivered */
+    struct read_ahead ahead;           /* reads its input */
+    bool retries;                      /* stage_retry.c: records wait to go through the SQL again */
+    bool has_large_batches;            /* stage_memory.c: it works off a backlog of random keys */
 
     /* rebalance.c: several processes share the job. */
     int64_t look_ms;  /* job clock: when to look at the group's members next */
@@ -54,6 +56,9 @@ enum { JOB_STEP_MS = 100 }; /* longest wait before the loop turns */
 /* Each step of a batch's way learns of those below it. */
 void job_link_steps(struct job *job);
 
+/* With ledger.topic: waits as a standby, fences the last owner, and restores the ledger. */
+MUST_CHECK bool job_take_over(struct job *job, struct err *err);
+
 /* Also opens the pipeline, and finds a batch that is in doubt. */
 MUST_CHECK bool job_open_ledger(struct job *job, struct err *err);
 
@@ -70,6 +75,9 @@ void job_tasks_add_first(struct job *job);
 
 /* The rest, once the clients are there. */
 void job_tasks_add(struct job *job);
+
+/* Once ledger.topic follows the ledger. */
+void job_tasks_add_ledger_topic(struct job *job);
 
 /* ── job_idle.c: between two batches ─────────────────────────────────────────────────────────── */
 

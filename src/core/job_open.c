@@ -1,6 +1,6 @@
 /* Opens and closes what a running job holds: its steps, the ledger with the pipeline, and the
- * clients. Nothing here waits for a broker; start.c does that. Another process may have the ledger
- * (ERR_LOCKED), and a limit on threads may delay the clients. */
+ * clients. Only job_take_over waits for a broker here; start.c does the rest. Another process may
+ * have the ledger (ERR_LOCKED), and a limit on threads may delay the clients. */
 #include "core/job_internal.h"
 
 #include "base/clock.h"
@@ -83,6 +83,25 @@ static bool refuse_second(const struct job *job, struct err *err)
                    "%s; if several processes shall do the job: oncesink-sharing(7)", locked.text);
 }
 
+/* This may take for ever. So the service counts as up, and its status tells what it does. A script
+ * that waits for the end prefers an error. */
+bool job_take_over(struct job *job, struct err *err)
+{
+    const struct patience patience = loop_patience(&job->runtime.loop, -1);
+
+    if (job->runtime.config->ledger_topic == NULL) {
+        return true;
+    }
+    if (!ledger_topic_open(job->runtime.config, &patience, &job->ledger_topic, err)) {
+        return err->kind == ERR_LOCKED && err_wrap(err, "a standby needs a ledger.path of its own");
+    }
+    if (!status_listen(job, err)) {
+        return false;
+    }
+    status_ready(job);
+    return ledger_topic_take_over(job->ledger_topic, !job->options->until_end, err);
+}
+
 bool job_open_ledger(struct job *job, struct err *err)
 {
     struct runtime *runtime = &job->runtime;
@@ -94,6 +113,7 @@ bool job_open_ledger(struct job *job, struct err *err)
         .compresses = !job->topics.keeper->shares_inputs,
         .stopped = patience.stopped,
         .stopped_arg = patience.arg,
+        .locked = ledger_topic_file(job->ledger_topic),
     };
     bool found;
 
@@ -184,6 +204,8 @@ void job_close(struct job *job)
     client_reaper_wait();
     free(job->runtime.transactional_id);
     pipeline_close(job->pipeline);
+    ledger_topic_interrupt(job->ledger_topic);
     ledger_close(job->runtime.ledger);
+    ledger_topic_close(job->ledger_topic);
     active_batch_deinit(&job->active);
 }

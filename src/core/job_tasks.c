@@ -159,6 +159,15 @@ static int fd_mark(void *arg)
     return group_offsets_fd(((struct job *)arg)->mark.writer);
 }
 
+/* ---- ledger.topic ---- */
+
+static bool step_ledger_topic(void *arg, struct err *err)
+{
+    const struct job *job = arg;
+
+    return ledger_topic_step(job->ledger_topic, job->runtime.ledger, err);
+}
+
 /* ---- all of them ---- */
 
 static void add(struct job *job, const struct loop_task *tasks, size_t count)
@@ -194,4 +203,9 @@ void job_tasks_add(struct job *job)
     };
 
     add(job, TASKS, sizeof(TASKS) / sizeof(TASKS[0]));
+}
+
+void job_tasks_add_ledger_topic(struct job *job)
+{
+    add(job, &(struct loop_task){.name = "ledger.topic", .step = step_ledger_topic}, 1);
 }

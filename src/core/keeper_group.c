@@ -30,6 +30,8 @@
 
 #include <assert.h>
 
+enum { FENCED_BACK_OFFS = 5 }; /* 1.6 s */
+
 /* The producer was fenced. If the marks name another incarnation, that one is the owner: stop. Else
  * it was ourselves (T6, fenced by ourselves). */
 static bool judge_fenced(struct recovery *recovery, struct err *err)
@@ -38,6 +40,12 @@ static bool judge_fenced(struct recovery *recovery, struct err *err)
     const struct active_batch *active = recovery->active;
 
     if (!resume_check_others(recovery, err)) {
+        return false;
+    }
+    /* K10, the pause. A replaced process that is still starting fences until it finds no open
+     * transaction. The commit of the event below then proves that the job is ours. */
+    if (runtime->config->ledger_topic != NULL &&
+        !loop_back_off(&runtime->loop, FENCED_BACK_OFFS, err)) {
         return false;
     }
     if (!verdict_on_fencing(&recovery->fencings, clock_now_ms(&runtime->clock))) {

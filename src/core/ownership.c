@@ -189,8 +189,7 @@ static bool mark_judge(struct recovery *recovery, const struct group_offset *ite
 
     mark_sum_up(recovery, items, count, &found);
     if (found.any_ours &&
-        !ledger_knows_incarnation(recovery->runtime->ledger, found.text.incarnation,
-                                  &found.incarnation_known, err)) {
+        !runtime_knows_mark(recovery->runtime, &found.text, &found.incarnation_known, err)) {
         return false;
     }
     verdict = verdict_on_mark(&self, &found);

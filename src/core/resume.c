@@ -138,8 +138,7 @@ static bool resume_read(struct resume *resume, const char *group,
         place->offset = resume->items[i].offset;
         place->ours = resume->items[i].ours;
         place->text = *text;
-        if (place->ours && !ledger_knows_incarnation(runtime->ledger, text->incarnation,
-                                                     &place->incarnation_known, err)) {
+        if (place->ours && !runtime_knows_mark(runtime, text, &place->incarnation_known, err)) {
             return false;
         }
         resume->answers[i] = takeover_judge(&self, by_transaction, place);

@@ -17,6 +17,7 @@
 #include "core/ownership.h"
 #include "core/topics.h"
 #include "core/topics_outputs.h"
+#include "ledger/ledger_pages.h"
 #include "parts/clusters/clusters.h"
 #include "parts/database/database.h"
 #include "parts/lost/lost.h"
@@ -92,6 +93,18 @@ static bool arrange_batch(struct job *job, struct err *err)
 
 /* ---- the start ---- */
 
+/* K7, the guard first: only a ledger that the marks allow becomes the topic's. And the topic has it
+ * before any of it has an effect. */
+static bool fill_ledger_topic(struct job *job, struct err *err)
+{
+    if (job->ledger_topic == NULL) {
+        return true;
+    }
+    job_tasks_add_ledger_topic(job);
+    return ledger_topic_follow(job->ledger_topic, job->runtime.ledger, err) &&
+           ledger_pages_sync(job->runtime.ledger, err);
+}
+
 /* Partitions, the group's mark, topic ids, permissions. */
 static bool ask(struct job *job, struct err *err)
 {
@@ -107,7 +120,7 @@ static bool ask(struct job *job, struct err *err)
         !database_before_joining(job->database, err)) {
         return false;
     }
-    if (!topics->keeper->check(&job->recovery, err)) {
+    if (!topics->keeper->check(&job->recovery, err) || !fill_ledger_topic(job, err)) {
         return false;
     }
     if (job->recovery.was_member && job->database != NULL &&

@@ -94,8 +94,7 @@ static const char *words_of(rd_kafka_resp_err_t code)
     }
 }
 
-/* Fills `err`, frees `error`, and returns false. */
-static bool fail(rd_kafka_error_t *error, const char *doing, struct err *err)
+bool transaction_fail(rd_kafka_error_t *error, const char *doing, struct err *err)
 {
     rd_kafka_resp_err_t code = rd_kafka_error_code(error);
     const char *words = words_of(code);
@@ -107,7 +106,7 @@ static bool fail(rd_kafka_error_t *error, const char *doing, struct err *err)
     return false;
 }
 
-static bool is_final(const rd_kafka_error_t *error)
+bool transaction_is_final(const rd_kafka_error_t *error)
 {
     return rd_kafka_error_is_fatal(error) || rd_kafka_error_txn_requires_abort(error) ||
            !rd_kafka_error_is_retriable(error);
@@ -116,7 +115,7 @@ static bool is_final(const rd_kafka_error_t *error)
 /* The coordinator first aborts the transaction that a dead producer has left open, and answers that
  * it is busy meanwhile. librdkafka would ask again only after 500 ms, and readers of the outputs
  * would wait for so long. A new call asks at once, so the calls are short. */
-static bool init(rd_kafka_t *handle, const struct patience *patience, struct err *err)
+bool transaction_fence(rd_kafka_t *handle, const struct patience *patience, struct err *err)
 {
     struct err trouble = {.kind = ERR_NONE};
     rd_kafka_error_t *error;
@@ -132,8 +131,8 @@ static bool init(rd_kafka_t *handle, const struct patience *patience, struct err
             client_note_answer(handle);
             return true;
         }
-        if (is_final(error)) {
-            return fail(error, "fencing earlier producers (init_transactions)", err);
+        if (transaction_is_final(error)) {
+            return transaction_fail(error, "fencing earlier producers (init_transactions)", err);
         }
         err_set(&trouble, ERR_TEMPORARY, (int)rd_kafka_error_code(error),
                 "fencing earlier producers: %s", rd_kafka_error_string(error));
@@ -152,7 +151,7 @@ static bool init(rd_kafka_t *handle, const struct patience *patience, struct err
 bool transaction_init(struct transaction *transaction, const struct patience *patience,
                       struct err *err)
 {
-    return init(transaction->handle, patience, err);
+    return transaction_fence(transaction->handle, patience, err);
 }
 
 bool transaction_end_of(const struct config *config, const char *transactional_id,
@@ -168,7 +167,7 @@ bool transaction_end_of(const struct config *config, const char *transactional_i
     if (!client_new(config, &options, &handle, err)) {
         return false;
     }
-    ok = init(handle, patience, err);
+    ok = transaction_fence(handle, patience, err);
     client_free(handle, "ending the producer that has ended another's transaction");
     return ok;
 }
@@ -180,7 +179,7 @@ bool transaction_begin(struct transaction *transaction, struct err *err)
     assert(!transaction->open);
     error = rd_kafka_begin_transaction(transaction->handle);
     if (error != NULL) {
-        return fail(error, "beginning a transaction", err);
+        return transaction_fail(error, "beginning a transaction", err);
     }
     transaction->open = true;
     return true;
@@ -220,7 +219,7 @@ static bool send_part(struct transaction *transaction, const struct group_offset
     watchdog_disarm();
     rd_kafka_topic_partition_list_destroy(list);
     if (error != NULL) {
-        fail(error, "sending offsets to the transaction", err);
+        transaction_fail(error, "sending offsets to the transaction", err);
         return err_wrap(err, "group '%s'", transaction->group_name);
     }
     return true;
@@ -256,8 +255,8 @@ static bool commit(struct transaction *transaction, const struct patience *patie
             transaction->open = false;
             return true;
         }
-        if (is_final(error) || clock_monotonic_ms() >= end) {
-            return fail(error, "committing a transaction", err);
+        if (transaction_is_final(error) || clock_monotonic_ms() >= end) {
+            return transaction_fail(error, "committing a transaction", err);
         }
         rd_kafka_error_destroy(error);
         if (patience->stopped != NULL && patience->stopped(patience->arg)) {

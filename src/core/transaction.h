@@ -55,4 +55,16 @@ MUST_CHECK bool transaction_commit(struct transaction *transaction,
  * would wait for the transaction's time-out. Only transaction_free and producer_free may follow. */
 void transaction_abort(struct transaction *transaction, int timeout_ms);
 
+/* ---- for a producer that isn't a struct producer ---- */
+
+/* As transaction_init. */
+MUST_CHECK bool transaction_fence(rd_kafka_t *handle, const struct patience *patience,
+                                  struct err *err);
+
+/* The call that has given this error can't be resumed. Any thread. */
+bool transaction_is_final(const rd_kafka_error_t *error);
+
+/* Fills `err` as the calls above do, frees `error`, and returns false. Any thread. */
+bool transaction_fail(rd_kafka_error_t *error, const char *doing, struct err *err);
+
 #endif

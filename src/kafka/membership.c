@@ -170,6 +170,7 @@ static bool join(struct membership *membership, struct err *err)
 {
     static const uint64_t ONE = 1;
     const struct client_options options = {.purpose = CLIENT_MEMBER,
+                                           .group = membership->group,
                                            .instance = membership->instance,
                                            .tainted = &membership->tainted,
                                            .joining = &membership->joining};
@@ -177,7 +178,7 @@ static bool join(struct membership *membership, struct err *err)
     atomic_store(&membership->tainted, false);
     membership->fenced = false;
     if (!client_new(membership->config, &options, &membership->client, err)) {
-        return err_wrap(err, "joining the group '%s'", membership->config->group_id);
+        return err_wrap(err, "joining the group '%s'", membership->group);
     }
     rd_kafka_poll_set_consumer(membership->client);
     membership->queue = rd_kafka_queue_get_consumer(membership->client);
@@ -187,7 +188,7 @@ static bool join(struct membership *membership, struct err *err)
 
 bool membership_is_subscribed(const struct membership *membership)
 {
-    const struct strlist *inputs = &membership->config->input_topics;
+    const struct strlist *inputs = membership->wanted;
     bool is_same = inputs->count == membership->topics.count;
 
     for (size_t i = 0; is_same && i < inputs->count; i++) {
@@ -198,7 +199,7 @@ bool membership_is_subscribed(const struct membership *membership)
 
 bool membership_subscribe(struct membership *membership, struct err *err)
 {
-    const struct strlist *inputs = &membership->config->input_topics;
+    const struct strlist *inputs = membership->wanted;
 
     assert(inputs->count > 0);
     strlist_deinit(&membership->topics);
@@ -265,19 +266,20 @@ void membership_step_aside(struct membership *membership)
     }
 }
 
-bool membership_new(const struct config *config, const char *instance,
+bool membership_new(const struct config *config, const struct membership_options *options,
                     struct membership **membership_out, struct err *err)
 {
     struct membership *membership = mem_zero(sizeof(*membership));
 
     membership->config = config;
-    membership->instance = mem_text(instance);
+    membership->group = options->group;
+    membership->wanted = options->topics;
+    membership->instance = mem_text(options->instance);
     membership->held = rd_kafka_topic_partition_list_new(0);
     membership->waiting = rd_kafka_topic_partition_list_new(0);
     membership->fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     assert(membership->fd >= 0);
-    if (!join(membership, err) ||
-        (config->input_patterns.count == 0 && !membership_subscribe(membership, err))) {
+    if (!join(membership, err)) {
         membership_free(membership);
         return false;
     }
@@ -392,7 +394,7 @@ static bool check_fenced(struct membership *membership, bool *lost_out, struct e
     if (code == RD_KAFKA_RESP_ERR_FENCED_INSTANCE_ID &&
         (membership->fenced_ms == 0 || now_ms - membership->fenced_ms >= FENCED_AGAIN_MS)) {
         log_notice("somebody has taken this process' place in the group '%s': joining again",
-                   membership->config->group_id);
+                   membership->group);
         membership->fenced = *lost_out = true;
         membership->fenced_ms = now_ms;
         return true;
@@ -401,11 +403,11 @@ static bool check_fenced(struct membership *membership, bool *lost_out, struct e
         return err_set(err, ERR_DECISION, (int)code,
                        "another process runs with a copy of this ledger (%s), and has taken this "
                        "one's place in the group '%s'; delete the ledger here, nothing is lost",
-                       membership->config->ledger_path, membership->config->group_id);
+                       membership->config->ledger_path, membership->group);
     }
     return code == RD_KAFKA_RESP_ERR_NO_ERROR ||
            err_set(err, ERR_FAILED, (int)code, "the member of the group '%s' has failed: %s",
-                   membership->config->group_id, text);
+                   membership->group, text);
 }
 
 bool membership_step(struct membership *membership, struct err *err)
@@ -476,8 +478,8 @@ bool membership_accept(struct membership *membership, struct err *err)
         return true;
     }
     code = rd_kafka_error_code(error);
-    err_set(err, ERR_FAILED, (int)code, "a change of the group '%s': %s",
-            membership->config->group_id, rd_kafka_error_string(error));
+    err_set(err, ERR_FAILED, (int)code, "a change of the group '%s': %s", membership->group,
+            rd_kafka_error_string(error));
     rd_kafka_error_destroy(error);
     return false;
 }

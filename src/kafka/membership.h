@@ -1,6 +1,7 @@
 /* This process as a member of the job's Kafka group, when several processes share the job: which
  * input partitions the group gives to it (G1, membership), and the marks that it commits as a
- * member (G4, the claim; G8, saying goodbye).
+ * member (G4, the claim; G8, saying goodbye). The standbys of ledger.topic have a group of their
+ * own (K13, the standby).
  *
  *     membership_new → membership_step … ─► a change waits ─► the job does what it asks for
  *                            ▲                                        │
@@ -44,13 +45,20 @@ struct membership_partition {
 
 struct membership;
 
-/* `instance` names this process in the group (group.instance.id): if it ends, however it ends, and
- * is back within session.timeout.ms, it has the same partitions. `config` is borrowed. Doesn't wait
- * for a broker. With a pattern in input.topics, only membership_subscribe joins the group. */
-MUST_CHECK bool membership_new(const struct config *config, const char *instance,
+struct membership_options {
+    const char *group;            /* borrowed */
+    const struct strlist *topics; /* borrowed; membership_subscribe takes them as they are then */
+    /* Names this process in the group (group.instance.id). If it ends, however it ends, and is back
+     * within session.timeout.ms, it has the same partitions. */
+    const char *instance;
+};
+
+/* `config` is borrowed. Doesn't wait for a broker. Only membership_subscribe joins the group. */
+MUST_CHECK bool membership_new(const struct config *config,
+                               const struct membership_options *options,
                                struct membership **membership_out, struct err *err);
 
-/* The subscription is config->input_topics as it is now, or that list is empty. */
+/* The subscription has the options' topics as they are now, or there are none. */
 bool membership_is_subscribed(const struct membership *membership);
 
 /* Makes it so, which starts a rebalance. Each member gets only partitions of its own topics. */

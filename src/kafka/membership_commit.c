@@ -116,8 +116,7 @@ enum membership_answer membership_commit(struct membership *membership,
         err_set(err, ERR_TEMPORARY, 0, "this process is no member now");
     }
     if (answer != MEMBERSHIP_WRITTEN) {
-        err_wrap(err, "committing offsets as a member of the group '%s'",
-                 membership->config->group_id);
+        err_wrap(err, "committing offsets as a member of the group '%s'", membership->group);
     }
     return answer;
 }

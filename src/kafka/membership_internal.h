@@ -9,6 +9,8 @@
 
 struct membership {
     const struct config *config;
+    const char *group;
+    const struct strlist *wanted; /* the topics to subscribe to */
     char *instance;
     struct strlist topics;   /* the subscription; empty = we don't join yet */
     rd_kafka_t *client;      /* NULL = it couldn't be made, or we have stepped aside */

@@ -47,6 +47,7 @@ static int count_pages(void *arg, sqlite3 *db, const char *name, int pages)
     (void)db;
     (void)name;
     ledger->wal_pages = pages;
+    ledger_pages_note_commit(ledger, pages);
     if (pages < ledger->wal_tidied) {
         ledger->wal_tidied = 0; /* SQLite writes the WAL from its beginning again */
     }
@@ -159,10 +160,13 @@ bool ledger_empty_wal(struct ledger *ledger)
     int copied = 0;
     struct err later; /* the next call reports it */
     sqlite3 *lock;
+    bool is_synced;
     int code;
 
     assert(!ledger->in_transaction);
-    if (!ledger_sync_wait(ledger, &later)) {
+    /* No checkpoint passes the pages that a replica lacks (K3, the pin). */
+    if (!ledger_sync_wait(ledger, &later) || (ledger_pages_are_owed(ledger->pages) &&
+                                              !ledger_synced(ledger, true, &is_synced, &later))) {
         return false;
     }
     lock = lock_out_writers(ledger);
@@ -197,6 +201,9 @@ void ledger_checkpoint_wal(struct ledger *ledger)
 
 void ledger_checkpoint_last(struct ledger *ledger)
 {
+    if (ledger->replica_err != NULL) {
+        return; /* the log has told of that, and closing the file copies the WAL */
+    }
     for (int tries = 0; tries < LAST_TRIES; tries++) {
         if (ledger_empty_wal(ledger)) {
             return;

@@ -71,6 +71,9 @@ bool ledger_begin_if_free(struct ledger *ledger, struct err *err)
 {
     bool ok;
 
+    if (ledger->pages != NULL && ledger->syncing) {
+        return err_set(err, ERR_LOCKED, 0, "a replica is still getting the last commit");
+    }
     ledger->never_waits = true;
     ok = ledger_begin_unsynced(ledger, err);
     ledger->never_waits = false;
@@ -80,15 +83,20 @@ bool ledger_begin_if_free(struct ledger *ledger, struct err *err)
 bool ledger_commit(struct ledger *ledger, struct err *err)
 {
     assert(ledger->in_transaction);
-    if (!ledger_reserve_room(ledger, err) || !ledger_run(ledger, err, "COMMIT")) {
+    if (!ledger_pages_prepare(ledger, err) || !ledger_reserve_room(ledger, err) ||
+        !ledger_run(ledger, err, "COMMIT")) {
         ledger_rollback(ledger);
         return err_wrap(err, "cannot commit");
     }
     ledger->in_transaction = false;
+    ledger_pages_unpin(ledger->pages);
     if (ledger->unsynced && ledger->defers_sync) {
         ledger->owes_sync = true;
     } else if (ledger->unsynced) {
         ledger_sync_start(ledger);
+    } else if (ledger_pages_are_owed(ledger->pages)) {
+        ledger_sync_start(ledger);
+        return ledger_sync_wait(ledger, err);
     }
     ledger->unsynced = false;
     return true;
@@ -113,6 +121,7 @@ void ledger_rollback(struct ledger *ledger)
             assert(ledger->sync_code != SQLITE_OK || sqlite3_get_autocommit(ledger->db) != 0);
         }
     }
+    ledger_pages_unpin(ledger->pages);
     ledger->in_transaction = false;
     ledger->unsynced = false;
     ledger->identity = ledger->identity_before;

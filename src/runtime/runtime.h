@@ -53,6 +53,10 @@ MUST_CHECK bool runtime_list_offsets(struct runtime *runtime, enum side side, en
 MUST_CHECK bool runtime_read_marks(struct runtime *runtime, enum group_offsets_reading reading,
                                    struct group_offset *items, size_t count, struct err *err);
 
+/* *knows_out: a process of this ledger may have written the mark, and no copy of it. */
+MUST_CHECK bool runtime_knows_mark(const struct runtime *runtime, const struct mark_text *mark,
+                                   bool *knows_out, struct err *err);
+
 /* A new incarnation for a new producer, stored. `idle`: the producer before the last one has
  * delivered nothing. */
 MUST_CHECK bool runtime_new_incarnation(struct runtime *runtime, bool idle, struct err *err);

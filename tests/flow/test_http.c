@@ -50,7 +50,7 @@ static int set_up(void **state)
     struct err err;
 
     choose_port(server);
-    if (!http_open(server->address, "no-ledger.db", &server->http, &err)) {
+    if (!http_open(server->address, &server->http, &err)) {
         fail_msg("%s", err.text);
     }
     *state = server;
@@ -138,7 +138,7 @@ static void a_port_that_is_taken_is_named_with_the_setting(void **state)
     struct http *second = NULL;
     struct err err;
 
-    assert_false(http_open(server->address, "no-ledger.db", &second, &err));
+    assert_false(http_open(server->address, &second, &err));
     assert_int_equal(err.kind, ERR_SETTINGS);
     assert_non_null(strstr(err.text, "http.listen"));
     assert_non_null(strstr(err.text, server->address));
@@ -160,8 +160,8 @@ static void too_few_threads_are_named(void **state)
     assert_true(child >= 0);
     if (child == 0) {
         _exit(setrlimit(RLIMIT_NPROC, &one) != 0 || (geteuid() == 0 && setuid(NOBODY) != 0) ||
-              http_open(server.address, "no-ledger.db", &server.http, &err) ||
-              err.kind != ERR_TEMPORARY || strstr(err.text, "http.listen") == NULL ||
+              http_open(server.address, &server.http, &err) || err.kind != ERR_TEMPORARY ||
+              strstr(err.text, "http.listen") == NULL ||
               strstr(err.text, "raise LimitNPROC=") == NULL);
     }
     assert_int_equal(waitpid(child, &status, 0), child);

@@ -30,11 +30,11 @@
  *   K8, the last writer  -DNO_BEFORE       no reading before the fence     -DNO_AFTER        none after it
  *                        -DANY_HEAD        the head may lack the last acknowledged commit
  *                        -DNO_HANGING      a transaction that hangs stops nothing
+ *                        -DANY_INCARNATION the mark of the batch in doubt may be older than its staging
  *   K9, the lost topic   -DANY_OFFSET      offsets may go back
  *   K10, the pause       -DNO_SYNC         a new producer's incarnation is stored, but not synced
  *                        -DNO_COMMIT       a new producer keeps the incarnation, so nothing is committed
  *   K12, the mode        -DIDEMPOTENT      the outputs have no fence and no mark; recovery reads them back
- * A stricter rule: -DSTAGER  the mark of the batch in doubt must be from the incarnation that staged it, or from a later one.
  * Faults: -DERRORS=n   a transaction fails or has an unclean answer, in the ledger's topic or in the outputs
  *         -DLOST       a machine comes back without its disk      -DOLD   or with any earlier state of its file
  *         -DDELETED    the topic is deleted and created again     -DCUT   it loses its end, back to any earlier transaction
@@ -130,10 +130,10 @@ Records earlier; bool has_earlier, wrote_since[2];
 #define KEEPS (meta[p] && (!topic.head || CONTINUES(meta[p])))
 
 /* T5, two readings of the mark: does the mark accept this ledger? Another ledger's first mark (T7) says nothing. */
-#ifdef STAGER
-#define FITS(m, t) (mark_batch == SETTLED(m) || (mark_batch == STAGED(m) && mark_incarnation >= TOKEN(t, mark_batch)))
-#else
+#ifdef ANY_INCARNATION
 #define FITS(m, t) (mark_batch == SETTLED(m) || mark_batch == STAGED(m))
+#else
+#define FITS(m, t) (mark_batch == SETTLED(m) || (mark_batch == STAGED(m) && mark_incarnation >= TOKEN(t, mark_batch)))
 #endif
 #define ACCEPTS(m, t) (mark_uuid == UUID(m) -> ((m) & INCARNATION(mark_incarnation)) && FITS(m, t) : mark_batch == 0)
 

@@ -178,7 +178,8 @@ static bool try_step(struct mending *it, const struct mend_step *step, struct er
 static bool rebuild_file(struct survey *survey, struct err *err)
 {
     const char *path = survey->config->ledger_path;
-    char *what = survey->replaces_file ? reconstruct_away(path) : command_line_absolute(path);
+    char *what =
+        survey->replaces_file ? ledger_file_advise_away(path) : command_line_absolute(path);
 
     if (survey->replaces_file && survey->line.yes) {
         answer_add(&survey->answer, "The ledger is damaged, and goes into a folder beside it");

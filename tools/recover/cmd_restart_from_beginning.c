@@ -439,7 +439,7 @@ static bool make_ledger(struct survey *survey, struct err *err)
 
     ledger_close(survey->ledger);
     survey->ledger = NULL;
-    return ledger_open(&options, &survey->ledger, err);
+    return survey_open_file(survey, options, err);
 }
 
 static bool begin_anew(struct restarting *it, struct err *err)

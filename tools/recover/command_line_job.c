@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "config/config.h"
 #include "connect/connect.h"
+#include "parts/ledger_topic/ledger_topic.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -87,6 +88,7 @@ bool command_line_settings(const struct command_line *line, struct config **conf
     }
     *config_out = config_new();
     return command_line_configure(line, *config_out, err) && config_finish(*config_out, 0, err) &&
+           ledger_topic_read_copy(*config_out, true, err) &&
            command_line_finds((*config_out)->ledger_path, err);
 }
 

@@ -3,6 +3,7 @@
 
 #include "base/advice.h"
 #include "base/clock.h"
+#include "base/log.h"
 #include "core/output_reader.h"
 #include "kafka/client_reaper.h"
 #include "ledger/ledger_edit.h"
@@ -36,6 +37,24 @@ static bool survey_open(struct survey *survey, struct err *err)
     provenance_job(survey->config->job_name, survey->job);
     survey->stages_batches = config_stages_batches(survey->config);
     return true;
+}
+
+/* K11, the recovery tool. A change of the file alone would be undone by the next machine. */
+static bool survey_find_ledger(struct survey *survey, unsigned takes, struct err *err)
+{
+    bool ok;
+
+    if (survey->config->ledger_topic == NULL || (takes & TAKES_TABLES) != 0) {
+        return true; /* compare and repair have no ledger */
+    }
+    if (!survey->line.yes || (takes & TAKES_GROUP) != 0) {
+        return ledger_topic_read_copy(survey->config, false, err);
+    }
+    log_set_level(LOG_WARNING); /* it tells of a file that is moved away */
+    ok = ledger_topic_open(survey->config, &survey->patience, &survey->ledger_topic, err) &&
+         ledger_topic_take_over(survey->ledger_topic, false, err);
+    log_set_level(LOG_ERROR);
+    return ok;
 }
 
 void survey_forget(struct survey *survey)
@@ -73,7 +92,8 @@ int survey_run(int argc, char **argv, const struct command_line_usage *usage,
     bool ok;
 
     command_line_parse(argc, argv, usage, &survey.line);
-    ok = survey_open(&survey, &err) && command(&survey, &err);
+    ok = survey_open(&survey, &err) && survey_find_ledger(&survey, usage->takes, &err) &&
+         command(&survey, &err);
     if (ok && !survey.is_told) {
         answer_print(&survey.answer, &survey.line, survey.config, survey.nothing);
     }
@@ -81,6 +101,7 @@ int survey_run(int argc, char **argv, const struct command_line_usage *usage,
         tell_last_stop(&survey);
     }
     survey_forget(&survey);
+    ledger_topic_close(survey.ledger_topic);
     client_free_admins(survey.admin);
     client_reaper_wait();
     config_free(survey.config);
@@ -120,6 +141,15 @@ static bool load_rows(struct survey *survey, struct err *err)
            ledger_outputs_load(survey->ledger, &survey->outputs, err);
 }
 
+bool survey_open_file(struct survey *survey, struct ledger_options options, struct err *err)
+{
+    options.locked = ledger_topic_file(survey->ledger_topic);
+    options.read_only &= options.locked == NULL; /* mend previews, and then writes */
+    return ledger_open(&options, &survey->ledger, err) &&
+           (options.locked == NULL ||
+            ledger_topic_follow(survey->ledger_topic, survey->ledger, err));
+}
+
 bool survey_open_ledger(struct survey *survey, struct err *err)
 {
     const struct ledger_options options = {.path = survey->config->ledger_path,
@@ -127,8 +157,8 @@ bool survey_open_ledger(struct survey *survey, struct err *err)
                                            .read_only = !survey->line.yes};
     bool ran_sql = false;
 
-    if ((survey->ledger == NULL && (!command_line_finds(options.path, err) ||
-                                    !ledger_open(&options, &survey->ledger, err))) ||
+    if ((survey->ledger == NULL &&
+         (!command_line_finds(options.path, err) || !survey_open_file(survey, options, err))) ||
         !ledger_ran_sql(survey->ledger, &ran_sql, err)) {
         return false;
     }

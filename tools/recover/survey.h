@@ -24,6 +24,7 @@
 #include "ledger/ledger.h"
 #include "ledger/ledger_skipped.h"
 #include "parts/database/database_admin.h"
+#include "parts/ledger_topic/ledger_topic.h"
 #include "protocol/provenance.h"
 #include "recover/answer.h"
 #include "recover/command_line.h"
@@ -80,8 +81,9 @@ struct survey {
     bool passes_older;           /* … as in struct time_search */
     bool takes_others;           /* the command is for a job that is on other clusters now */
 
-    struct ledger *ledger; /* NULL = not opened */
-    bool stages_batches;   /* a SQL pipeline's tables belong to the ledger's offsets */
+    struct ledger_topic *ledger_topic; /* that we have taken over; NULL = none */
+    struct ledger *ledger;             /* NULL = not opened */
+    bool stages_batches;               /* a SQL pipeline's tables belong to the ledger's offsets */
     bool in_doubt;
     struct batch batch; /* the one in doubt; zero if there is none */
     struct ledger_inputs inputs;
@@ -110,7 +112,8 @@ struct survey {
     int code;         /* the exit code of a command that has succeeded; 0 at first */
 };
 
-/* Runs a command from its command line to its exit code: it gets the settings and the clients. */
+/* Runs a command from its command line to its exit code: it gets the settings and the clients. With
+ * ledger.topic, ledger.path then leads to the job's newest ledger. */
 int survey_run(int argc, char **argv, const struct command_line_usage *usage,
                bool (*command)(struct survey *survey, struct err *err));
 
@@ -121,6 +124,10 @@ void survey_forget(struct survey *survey);
 MUST_CHECK bool survey_refuse_shared(const struct survey *survey, struct err *err);
 
 /* ---- the ledger ---- */
+
+/* Only opens or creates the file. With ledger.topic each commit goes there, too. */
+MUST_CHECK bool survey_open_file(struct survey *survey, struct ledger_options options,
+                                 struct err *err);
 
 /* Opens it as its owner, or reads again what may have changed in it. Without --yes it can only be
  * read. ERR_LOCKED: the service runs; the text names the process. */

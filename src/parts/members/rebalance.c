@@ -115,10 +115,16 @@ bool members_open(struct job *job, struct err *err)
                              .alive = alive_members,
                              .fd = fd_members,
                              .arg = job};
+    const struct config *config = runtime->config;
+    const struct membership_options options = {.group = config->group_id,
+                                               .topics = &config->input_topics,
+                                               .instance = runtime->identity->uuid};
 
     job->topics.assignment.shared = true;
     runtime->transactional_id = runtime_member_id(runtime, runtime->identity->uuid);
-    if (!membership_new(runtime->config, runtime->identity->uuid, &job->delivery.membership, err)) {
+    if (!membership_new(config, &options, &job->delivery.membership, err) ||
+        (config->input_patterns.count == 0 &&
+         !membership_subscribe(job->delivery.membership, err))) {
         return false;
     }
     loop_add(&runtime->loop, &task);

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "config/config_inputs.h"
+#include "config/config_topics.h"
 #include "formats/framing.h"
 #include "ledger/ledger_scratch.h"
 #include "sql/user_sql_text.h"
@@ -96,7 +97,7 @@ static bool pipeline_check_settings(const struct config *config, const char *fil
                        "%s: use set-aside",
                        file, pipeline_sends(pipeline) ? "inserts into output" : "fills none");
     }
-    return true;
+    return !pipeline_sends(pipeline) || config_topics_check_sending(config, err);
 }
 
 bool pipeline_compile(const struct config *config, const struct user_sql_text *source,

@@ -68,8 +68,8 @@ struct http {
     char state[STATE_SIZE];
     bool ready;
     int64_t alive_ms; /* CLOCK_MONOTONIC: the main thread's last sign of life */
+    char *ledger;     /* its path, which is set once; NULL = it isn't open yet */
 
-    char *ledger; /* path */
     struct http_library library;
     struct MHD_Daemon *server;
 };
@@ -165,14 +165,19 @@ static enum MHD_Result answer_page(struct http *http, struct MHD_Connection *con
 
 typedef bool (*json_reader)(const char *ledger, char **json_out, struct err *err);
 
-static enum MHD_Result answer_json(const struct http *http, struct MHD_Connection *connection,
+static enum MHD_Result answer_json(struct http *http, struct MHD_Connection *connection,
                                    json_reader read_json)
 {
     enum MHD_Result result;
     struct err err;
+    const char *ledger;
     char *json;
 
-    if (!read_json(http->ledger, &json, &err)) {
+    pthread_mutex_lock(&http->lock);
+    ledger = http->ledger;
+    snprintf(err.text, sizeof(err.text), "%s", http->state);
+    pthread_mutex_unlock(&http->lock);
+    if (ledger == NULL || !read_json(ledger, &json, &err)) {
         return answer_text(http, connection, MHD_HTTP_SERVICE_UNAVAILABLE, err.text);
     }
     result = answer(http, connection, MHD_HTTP_OK, make_response(http, "application/json", json));
@@ -294,14 +299,13 @@ static void say_where(int fd)
     }
 }
 
-bool http_open(const char *address, const char *ledger, struct http **http_out, struct err *err)
+bool http_open(const char *address, struct http **http_out, struct err *err)
 {
     struct http *http = mem_zero(sizeof(*http));
     int fd = -1;
 
     pthread_mutex_init(&http->lock, NULL);
     http->alive_ms = clock_monotonic_ms();
-    http->ledger = mem_text(ledger);
     snprintf(http->state, sizeof(http->state), "starting");
     if (!listen_at(address, &fd, err) || !http_library_load(&http->library, err)) {
         goto failed;
@@ -325,6 +329,13 @@ failed:
     }
     http_close(http);
     return false;
+}
+
+void http_show_ledger(struct http *http, const char *path)
+{
+    pthread_mutex_lock(&http->lock);
+    http->ledger = mem_text(path);
+    pthread_mutex_unlock(&http->lock);
 }
 
 void http_close(struct http *http)

@@ -20,10 +20,12 @@
 struct http;
 
 /* `address`: as config_address_read takes it. With port 0 the system chooses one, which the log
- * names. `ledger`: its path. ERR_SETTINGS: the address can't be had; the text names the setting.
+ * names. ERR_SETTINGS: the address can't be had; the text names the setting.
  * ERR_TEMPORARY: no more threads are allowed. */
-MUST_CHECK bool http_open(const char *address, const char *ledger, struct http **http_out,
-                          struct err *err);
+MUST_CHECK bool http_open(const char *address, struct http **http_out, struct err *err);
+
+/* The page may read the ledger from now on. Before, the file may still be replaced. */
+void http_show_ledger(struct http *http, const char *path);
 
 /* Ends connections, too. Accepts NULL. */
 void http_close(struct http *http);

@@ -29,11 +29,23 @@ struct number {
 
 #define AT(field) offsetof(struct metrics, field)
 
-static const struct number NUMBERS[] = {
+static const struct number PROCESS[] = {
     {"start_time_seconds", GAUGE, MILLISECONDS, AT(start_wall_ms),
      "When this process began, Unix time."},
     {"metrics_timestamp_seconds", GAUGE, MILLISECONDS, AT(wall_ms),
      "When this file was written, Unix time: old when the process is gone or hangs."},
+    {"held_up", GAUGE, NUMBER, AT(held_up),
+     "1 while something keeps the job from its work: /readyz and status tell what; else 0."},
+};
+
+static const struct number LEDGER_TOPIC[] = {
+    {"standby", GAUGE, NUMBER, AT(standby),
+     "1 while another process runs the job, and this one waits to take over; else 0."},
+    {"ledger_topic_sent_bytes_total", COUNTER, NUMBER, AT(topic_bytes),
+     "Bytes of pages that this process has sent to ledger.topic, before compression."},
+};
+
+static const struct number NUMBERS[] = {
     {"starts_total", COUNTER, NUMBER, AT(figures.starts), "Starts of the process."},
     {"producer_replacements_total", COUNTER, NUMBER, AT(figures.producers),
      "Producers replaced in a running process."},
@@ -66,8 +78,6 @@ static const struct number NUMBERS[] = {
     {"ledger_wal_bytes", GAUGE, NUMBER, AT(wal_bytes), "Size of the ledger's write-ahead log."},
     {"missing_inputs", GAUGE, NUMBER, AT(missing_inputs),
      "Input topics that aren't there, and that the job goes on without."},
-    {"held_up", GAUGE, NUMBER, AT(held_up),
-     "1 while something keeps the job from its work: /readyz and status tell what; else 0."},
 };
 
 static const struct number LAST_BATCH[] = {
@@ -293,16 +303,8 @@ static void print_ages(FILE *out, const struct metrics *metrics)
     }
 }
 
-char *metrics_text(const struct metrics *metrics)
+static void print_job(FILE *out, const struct metrics *metrics)
 {
-    char *text = NULL;
-    size_t size;
-    FILE *out = open_memstream(&text, &size);
-
-    if (out == NULL) {
-        return mem_text(""); /* no memory now: an empty file until the next one */
-    }
-    print_process(out, metrics);
     print_numbers(out, metrics, NUMBERS, COUNT(NUMBERS));
     if (metrics->waiting >= 0) {
         print_numbers(out, metrics, &WAITING, 1);
@@ -313,6 +315,25 @@ char *metrics_text(const struct metrics *metrics)
     print_events(out, metrics);
     print_partitions(out, metrics);
     print_ages(out, metrics);
+}
+
+char *metrics_text(const struct metrics *metrics)
+{
+    char *text = NULL;
+    size_t size;
+    FILE *out = open_memstream(&text, &size);
+
+    if (out == NULL) {
+        return mem_text(""); /* no memory now: an empty file until the next one */
+    }
+    print_process(out, metrics);
+    print_numbers(out, metrics, PROCESS, COUNT(PROCESS));
+    if (metrics->has_topic) {
+        print_numbers(out, metrics, LEDGER_TOPIC, COUNT(LEDGER_TOPIC));
+    }
+    if (!metrics->lacks_ledger) {
+        print_job(out, metrics);
+    }
     fclose(out);
     return text;
 }

@@ -114,16 +114,21 @@ static int64_t waiting_of(const struct job *job)
 static void status_describe(const struct job *job, char text[SD_NOTIFY_STATUS_SIZE])
 {
     const char *trouble = job->status->trouble.text;
+    const bool is_standby = ledger_topic_is_standby(job->ledger_topic);
     const char *mood = "";
     char work[WORK_SIZE];
 
     if (stop_requested(&job->runtime.loop.stop)) {
         mood = "stopping; ";
-    } else if (!job->status->started) {
+    } else if (!job->status->started && !is_standby) {
         mood = "starting; ";
     }
 
-    if (job->active.phase == PHASE_IDLE) {
+    if (is_standby) {
+        snprintf(work, sizeof(work), "standby: another process runs the job");
+    } else if (job->ledger_topic != NULL && job->runtime.ledger == NULL) {
+        snprintf(work, sizeof(work), "taking the job over");
+    } else if (job->active.phase == PHASE_IDLE) {
         describe_idle(job, work, sizeof(work));
     } else {
         describe_batch(job, work, sizeof(work));
@@ -181,7 +186,9 @@ static void tell_state(struct job *job)
     status_describe(job, text);
     sd_notify_status(&status->notify, text);
     if (status->http != NULL) {
-        http_state(status->http, status->started && !trouble->held_up, text);
+        const bool is_up = status->started || ledger_topic_is_standby(job->ledger_topic);
+
+        http_state(status->http, is_up && !trouble->held_up, text);
     }
     if (trouble->held_up) {
         memcpy(status->held_by, trouble->text, sizeof(status->held_by));
@@ -238,6 +245,10 @@ static void write_metrics(struct job *job, bool up, int exit_code)
         .missing_inputs = (int64_t)job->topics.left_out.count,
         .held_up = status->trouble.held_up,
         .waiting = waiting_of(job),
+        .has_topic = job->ledger_topic != NULL,
+        .lacks_ledger = runtime->ledger == NULL,
+        .standby = ledger_topic_is_standby(job->ledger_topic),
+        .topic_bytes = ledger_topic_sent_bytes(job->ledger_topic),
         .figures = status->figures,
         .inputs = job->topics.inputs.items,
         .ages = status->ages.items,
@@ -263,7 +274,8 @@ static void count_and_write(struct job *job, bool up, int exit_code)
 {
     struct err err;
 
-    if (!ledger_figures(job->runtime.ledger, &job->status->figures, &err)) {
+    if (job->runtime.ledger != NULL &&
+        !ledger_figures(job->runtime.ledger, &job->status->figures, &err)) {
         complain(job->status, &err);
     }
     write_metrics(job, up, exit_code);
@@ -338,9 +350,18 @@ void status_open(struct job *job)
 bool status_listen(struct job *job, struct err *err)
 {
     const struct config *config = job->runtime.config;
+    struct status *status = job->status;
 
-    return config->http_listen == NULL ||
-           http_open(config->http_listen, config->ledger_path, &job->status->http, err);
+    if (config->http_listen == NULL) {
+        return true;
+    }
+    if (status->http == NULL && !http_open(config->http_listen, &status->http, err)) {
+        return false;
+    }
+    if (job->runtime.ledger != NULL) {
+        http_show_ledger(status->http, config->ledger_path);
+    }
+    return true;
 }
 
 void status_ready(struct job *job)
@@ -350,7 +371,7 @@ void status_ready(struct job *job)
     if (status->ready) {
         return;
     }
-    status->ready = true;
+    status->ready = job->runtime.ledger != NULL;
     tell_state(job);
     if (status->notify.phase == SD_NOTIFY_STARTING) { /* a stop may have come first */
         sd_notify_ready(&status->notify, clock_monotonic_ms());
@@ -429,6 +450,9 @@ void status_delivered(struct job *job)
 {
     input_ages_delivered(&job->status->ages, &job->topics,
                          job->pipeline == NULL ? NULL : output_table_targets(job->pipeline->table));
+    if (job->ledger_topic != NULL && job->pipeline != NULL) {
+        ledger_topic_weigh(job->ledger_topic, records_size(&job->active.records));
+    }
 }
 
 void status_settled(struct job *job, const struct ledger_settlement *row)
@@ -464,7 +488,7 @@ void status_ended(struct job *job, bool ok, struct err *err)
     /* Touch the file only if this process has written it: otherwise it belongs to the ledger's
      * owner. After an orderly stop remove it, so that it raises no alert. */
     if (status->metrics_path != NULL && status->written_ms > 0) {
-        if (ok) {
+        if (ok || err->kind == ERR_STOPPED) {
             metrics_remove(status->metrics_path);
         } else {
             count_and_write(job, false, err_exit_code(err->kind));

@@ -17,10 +17,12 @@ struct ledger_settlement;
 /* Before anything waits. The job's clock must run. */
 void status_open(struct job *job);
 
-/* Opens http.listen, if it is set. Only the ledger's owner does that: an ERR_LOCKED comes first. */
+/* Opens http.listen, if it is set. Only the ledger's owner does that: an ERR_LOCKED comes first.
+ * If the ledger isn't open yet, call it again when it is. */
 MUST_CHECK bool status_listen(struct job *job, struct err *err);
 
-/* Settings and ledger are good. Only the first call counts. */
+/* Settings and ledger are good. With ledger.topic it is called before the ledger is open, too.
+ * After that only the first call counts. */
 void status_ready(struct job *job);
 
 /* So are brokers and topics: batches begin. */

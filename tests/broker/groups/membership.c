@@ -129,7 +129,14 @@ int main(int argc, char **argv)
             return end(&err);
         }
     }
-    if (!config_finish(config, 0, &err) || !membership_new(config, argv[1], &membership, &err)) {
+    if (!config_finish(config, 0, &err)) {
+        return end(&err);
+    }
+    const struct membership_options options = {
+        .group = config->group_id, .topics = &config->input_topics, .instance = argv[1]};
+
+    if (!membership_new(config, &options, &membership, &err) ||
+        !membership_subscribe(membership, &err)) {
         return end(&err);
     }
     code = serve(membership, config->input_topics.items[0]);

@@ -1,0 +1,345 @@
+/* The topic while the job runs: what follows from a failed sync, and the watch between syncs.
+ *
+ * K8, the last writer. After trouble the producer is replaced (T2, the unclean answer; T3, the
+ * abort). But a new producer fences, also the process that may have replaced this one:
+ *
+ *     are we the last writer? → fence → are we still, and is our last commit there? → send again
+ *
+ * The first look spares the other process. The second one decides.
+ *
+ * K9, the lost topic. A sync notices offsets that go back, and records between ours. The watch asks
+ * where the log begins and ends. If the end isn't ours, it only commits: that sync finds out
+ * why. */
+#include "parts/ledger_topic/ledger_topic_internal.h"
+
+#include "base/clamp.h"
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/mem.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum {
+    LOOK_MS = 1000, /* for other programs' edits */
+    ASK_MS = 2000,
+    STOP_AFTER_MS = 2000, /* a sync may take so long even after a stop */
+    TELL_AFTER_MS = 3000,
+    SHORT_PATIENCE_MS = 5000,
+    FENCED_PAUSE_MS = 1000, /* whoever has fenced us needs a moment to commit `owner` */
+    BACK_OFF_MS = 200,
+    BACK_OFF_MS_MAX = 5000,
+    TIMEOUTS_MAX = 2,
+    HEAVY_MIB = 256,
+    HEAVY_FACTOR = 10,
+};
+
+bool topic_refuse_lost(const struct ledger_topic *it, const char *what, struct err *err)
+{
+    return err_set(err, ERR_LOCKED, 0,
+                   "ledger.topic '%s' %s; the next start on this machine fills it again", it->name,
+                   what);
+}
+
+static bool topic_is_anothers(const struct ledger_topic *it, const struct ledger_image *tail)
+{
+    return tail->writer[0] != '\0' && strcmp(tail->writer, it->replica.timeline.id) != 0;
+}
+
+/* A topic that has lost its end may show an earlier owner. But its head is older than ours then. */
+bool topic_check_writer(const struct ledger_topic *it, const struct ledger_image *tail,
+                        struct err *err)
+{
+    if (tail->writer[0] == '\0' || tail->head.timeline.commits < it->replica.acknowledged) {
+        return topic_refuse_lost(it, "has lost its end, or was created again", err);
+    }
+    return !topic_is_anothers(it, tail) ||
+           err_set(err, ERR_LOCKED, 0,
+                   "another process has taken the job over, by ledger.topic '%s'; nothing is lost, "
+                   "and the next start here is a standby",
+                   it->name);
+}
+
+/* `at_least`: as in topic_read_tail. */
+static bool topic_check_tail(struct ledger_topic *it, int64_t at_least, struct err *err)
+{
+    struct ledger_image tail;
+    struct offset_span log;
+
+    if (!topic_read_tail(it, at_least, &tail, &log, err)) {
+        return err->kind == ERR_PRODUCER &&
+               topic_refuse_lost(it, "has a transaction that hangs", err);
+    }
+    return topic_check_writer(it, &tail, err) &&
+           (log.from == it->log_start || topic_refuse_lost(it, "has lost its first records", err));
+}
+
+void ledger_topic_explain(struct ledger_topic *it, struct err *err)
+{
+    struct ledger_image tail;
+    struct offset_span log;
+    struct err found;
+    struct patience patience;
+
+    if (it == NULL || it->writer.producer == NULL || err->kind != ERR_DECISION) {
+        return;
+    }
+    patience = it->patience;
+    it->patience = (struct patience){.timeout_ms = SHORT_PATIENCE_MS};
+    if (topic_read_tail(it, 0, &tail, &log, &found) && topic_is_anothers(it, &tail) &&
+        !topic_check_writer(it, &tail, &found)) {
+        *err = found;
+    }
+    it->patience = patience;
+}
+
+/* ---- after a failed sync ---- */
+
+static bool topic_replace_producer(struct ledger_topic *it, struct err *err)
+{
+    const bool is_fenced = err->cause == RD_KAFKA_RESP_ERR_PRODUCER_FENCED ||
+                           err->cause == RD_KAFKA_RESP_ERR__FENCED ||
+                           err->cause == RD_KAFKA_RESP_ERR_INVALID_PRODUCER_EPOCH;
+    const int64_t pause_ms = clamp((int64_t)it->writer.failures++ * BACK_OFF_MS,
+                                   is_fenced ? FENCED_PAUSE_MS : 0, BACK_OFF_MS_MAX);
+    const struct err trouble = *err;
+    struct wait wait;
+    int64_t end;
+
+    wait_init(&wait, &it->patience);
+    if (!wait_pause(&wait, pause_ms, err) || !topic_await(it, TOPIC_GONE_MS, err)) {
+        return false;
+    }
+    if (topic_known(it)->partitions == 0) {
+        return topic_refuse_lost(it, "is gone", err);
+    }
+    if (!topic_check_tail(it, 0, err)) {
+        return false;
+    }
+    log_warning("ledger.topic '%s': %s; replacing its producer", it->name, trouble.text);
+    return writer_fence(it, err) && topic_ask_offset(it, OFFSET_LOG_END, &end, err) &&
+           topic_check_tail(it, end, err);
+}
+
+static bool topic_mend(void *arg, struct err *err)
+{
+    struct ledger_topic *it = arg;
+    const struct err failure = *err;
+
+    if (it->writer.timeouts >= TIMEOUTS_MAX) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "the ledger's pages take longer to reach ledger.topic '%s' than one "
+                       "transaction may: raise transaction.timeout.ms, which is %" PRId64,
+                       it->name, it->config->transaction_timeout_ms);
+    }
+    if (failure.kind == ERR_CONTENT) {
+        return err_set(err, ERR_SETTINGS, failure.cause,
+                       "ledger.topic '%s': %s. Give it the brokers' default limits", it->name,
+                       failure.text);
+    }
+    if (failure.kind == ERR_DECISION) {
+        return err_wrap(err, "ledger.topic '%s'", it->name);
+    }
+    while (err->kind == ERR_PRODUCER) {
+        if (topic_replace_producer(it, err)) {
+            topic_end_reading(it);
+            return true;
+        }
+    }
+    if (err->kind == ERR_TEMPORARY) {
+        err->kind = ERR_LOCKED; /* no caller may try again */
+    }
+    return false;
+}
+
+/* ---- the watch ---- */
+
+/* Asks now and then. True: `item` has the answer to a question of `kind`. */
+static bool watch_step(struct ledger_topic *it, enum offset_kind next, int64_t expected)
+{
+    struct topic_watch *watch = &it->watch;
+    bool is_done = false;
+    struct err ignored;
+    bool ok;
+
+    if (watch->question == NULL) {
+        if (clock_monotonic_ms() - watch->asked_ms >= ASK_MS) {
+            watch->asked_ms = clock_monotonic_ms();
+            watch->kind = next;
+            watch->expected = expected;
+            watch->item = (struct listed_offset){.topic = it->name};
+            watch->question = list_offsets_ask(it->admin, next, &watch->item, 1);
+        }
+        return false;
+    }
+    ok = list_offsets_wait(watch->question, 0, &is_done, &ignored);
+    if (!ok || is_done) {
+        list_offsets_free(watch->question);
+        watch->question = NULL;
+    }
+    return ok && is_done;
+}
+
+/* Brokers say the same of a topic that has no leader now. */
+static bool watch_finds_none(const struct topic_watch *watch)
+{
+    return client_errors_is_missing(watch->item.error) ||
+           watch->item.error == RD_KAFKA_RESP_ERR__NOENT;
+}
+
+/* librdkafka would wait for a deleted topic until the transaction's time is over. */
+static void topic_wait(void *arg, int64_t waited_ms)
+{
+    struct ledger_topic *it = arg;
+    const struct patience *patience = &it->patience;
+    bool gives_up;
+
+    if (waited_ms >= TELL_AFTER_MS) {
+        wait_tell_brokers("ledger.topic '%s' hasn't taken the last commit yet", it->name);
+    }
+    gives_up =
+        patience->stopped != NULL && patience->stopped(patience->arg) && waited_ms >= STOP_AFTER_MS;
+    if (gives_up ||
+        (waited_ms >= TOPIC_GONE_MS && watch_step(it, OFFSET_LOG_START, it->log_start) &&
+         watch_finds_none(&it->watch))) {
+        ledger_topic_interrupt(it);
+    }
+}
+
+/* A second marker leaves a gap, too. A record there would spoil the next restore. */
+static bool watch_check_gap(struct ledger_topic *it, struct err *err)
+{
+    const struct offset_span gap = it->writer.gap;
+    const struct patience patience = it->patience;
+    struct ledger_image found;
+    bool ok;
+
+    ledger_image_init(&found, NULL, 0);
+    it->patience.timeout_ms = SHORT_PATIENCE_MS;
+    ok = topic_read(it, gap, &found, NULL, err);
+    it->patience = patience;
+    topic_end_reading(it);
+    if (!ok) {
+        return err->kind == ERR_TEMPORARY; /* the next look tries again */
+    }
+    it->writer.gap = (struct offset_span){0};
+    return (!found.has_pages && found.writer[0] == '\0') ||
+           topic_refuse_lost(it, "has records of another program", err);
+}
+
+bool ledger_topic_step(struct ledger_topic *it, struct ledger *ledger, struct err *err)
+{
+    struct topic_watch *watch = &it->watch;
+    const struct listed_offset *answer = &watch->item;
+    const bool asks_end = watch->kind == OFFSET_LOG_START;
+    bool is_synced;
+    bool must_commit = false;
+
+    if (clock_monotonic_ms() - watch->looked_ms < LOOK_MS) {
+        return true;
+    }
+    if (!standby_step(it, err) || !ledger_synced(ledger, false, &is_synced, err)) {
+        return false;
+    }
+    if (!is_synced) {
+        return true; /* the writer is the other thread's */
+    }
+    watch->looked_ms = clock_monotonic_ms();
+    rd_kafka_poll(it->writer.producer, 0); /* error events */
+    if (it->writer.gap.until > 0 && !watch_check_gap(it, err)) {
+        return false;
+    }
+    if (watch_step(it, asks_end ? OFFSET_LOG_END : OFFSET_LOG_START,
+                   asks_end ? it->writer.next_offset : it->log_start)) {
+        const bool differs =
+            answer->error == RD_KAFKA_RESP_ERR_NO_ERROR && answer->offset != watch->expected;
+
+        if (differs && watch->kind == OFFSET_LOG_START) {
+            return topic_refuse_lost(it, "has lost its first records", err);
+        }
+        must_commit =
+            watch_finds_none(watch) || (differs && watch->expected == it->writer.next_offset);
+    }
+    return ledger_pages_renew(ledger, must_commit, err);
+}
+
+/* ---- beginning and end ---- */
+
+bool ledger_topic_open(const struct config *config, const struct patience *patience,
+                       struct ledger_topic **topic_out, struct err *err)
+{
+    struct ledger_topic *it = mem_zero(sizeof(*it));
+
+    it->config = config;
+    it->name = config->ledger_topic;
+    it->patience = *patience;
+    it->replica = (struct ledger_replica){
+        .send = writer_send, .mend = topic_mend, .wait = topic_wait, .arg = it, .topic = it->name};
+    *topic_out = it;
+    return ledger_draw_digits(it->replica.timeline.id, UUID_SIZE, err) &&
+           ledger_file_lock(config->ledger_path, &it->file, err);
+}
+
+const struct ledger_file *ledger_topic_file(const struct ledger_topic *it)
+{
+    return it == NULL ? NULL : it->file;
+}
+
+bool ledger_topic_follow(struct ledger_topic *it, struct ledger *ledger, struct err *err)
+{
+    return ledger_pages_follow(ledger, &it->replica, err);
+}
+
+void ledger_topic_interrupt(struct ledger_topic *it)
+{
+    if (it != NULL) {
+        atomic_store(&it->writer.is_interrupted, true);
+    }
+}
+
+void ledger_topic_close(struct ledger_topic *it)
+{
+    if (it == NULL) {
+        return;
+    }
+    writer_close(&it->writer);
+    standby_leave(it);
+    topic_disconnect(it);
+    ledger_image_deinit(&it->image);
+    ledger_file_free(it->file);
+    free(it);
+}
+
+/* ---- for others to see ---- */
+
+bool ledger_topic_is_standby(const struct ledger_topic *it)
+{
+    return it != NULL && it->is_standby;
+}
+
+int64_t ledger_topic_sent_bytes(const struct ledger_topic *it)
+{
+    return it == NULL ? 0 : atomic_load(&it->writer.sent_bytes);
+}
+
+void ledger_topic_weigh(struct ledger_topic *it, size_t input_bytes)
+{
+    int64_t sent;
+
+    if (it == NULL || it->input_bytes < 0 || input_bytes == 0) {
+        return;
+    }
+    if (it->input_bytes == 0) {
+        it->first_bytes = ledger_topic_sent_bytes(it);
+    }
+    it->input_bytes += (int64_t)input_bytes;
+    sent = ledger_topic_sent_bytes(it) - it->first_bytes;
+    if (sent >> 20 >= HEAVY_MIB && sent / it->input_bytes >= HEAVY_FACTOR) {
+        log_warning("ledger.topic '%s' has got %" PRId64 " MiB of pages for %" PRId64
+                    " MiB of input. Each batch sends each page that it changes, so scattered "
+                    "updates cost a page for each row. A longer batch.interval.ms sends fewer",
+                    it->name, sent >> 20, it->input_bytes >> 20);
+        it->input_bytes = -1;
+    }
+}

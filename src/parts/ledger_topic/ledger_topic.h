@@ -1,0 +1,86 @@
+/* ledger.topic: Kafka keeps the ledger's pages, so any machine can take the job over. The topic
+ * counts as the disk: a lost machine is a power failure. The rules are K1 to K13 in
+ * protocol/README.md.
+ *
+ *     ledger_topic_open        the file's lock
+ *     ledger_topic_take_over   standby ─► fence ─► the file is kept, or restored
+ *     ledger_open              with ledger_topic_file as `locked`
+ *     the guard                is this the job's ledger? (K7, the guard first)
+ *     ledger_topic_follow      from now on each sync goes to the topic
+ *     ledger_topic_step…
+ *     ledger_topic_interrupt → ledger_close → ledger_topic_close
+ *
+ * ERR_LOCKED, here and from each call of the ledger: another process has taken over, or the topic
+ * has lost records. The process ends with 75, and its next start mends both. Main thread. */
+#ifndef LEDGER_TOPIC_H
+#define LEDGER_TOPIC_H
+
+#include "base/wait.h"
+#include "config/config.h"
+#include "kafka/topic_metadata.h"
+#include "ledger/ledger_file.h"
+
+struct ledger_topic;
+
+/* Locks the ledger's file, and asks no broker. `config` is borrowed, `patience` copied: it holds
+ * for all calls below. ledger_topic_close follows also after a failure. */
+MUST_CHECK bool ledger_topic_open(const struct config *config, const struct patience *patience,
+                                  struct ledger_topic **topic_out, struct err *err);
+
+/* Leaves the group, so that a standby takes over at once. Accepts NULL. */
+void ledger_topic_close(struct ledger_topic *it);
+
+/* K6, the start. Afterwards the file at ledger.path is the job's newest ledger, or there is none.
+ * `stands_by`: waits while another process runs the job; else that is ERR_LOCKED. ERR_SETTINGS: the
+ * topic isn't this job's. ERR_DECISION: a person must choose a ledger, or give a permission. */
+MUST_CHECK bool ledger_topic_take_over(struct ledger_topic *it, bool stands_by, struct err *err);
+
+/* NULL if `it` is. */
+const struct ledger_file *ledger_topic_file(const struct ledger_topic *it);
+
+/* The ledger's next commit sends the pages that the topic lacks, and each later one its own. */
+MUST_CHECK bool ledger_topic_follow(struct ledger_topic *it, struct ledger *ledger,
+                                    struct err *err);
+
+/* In each turn of the loop, once the topic follows the ledger: serves the group, sends other
+ * programs' edits, and looks whether the topic is as we have left it. */
+MUST_CHECK bool ledger_topic_step(struct ledger_topic *it, struct ledger *ledger, struct err *err);
+
+/* `err` ends the job, and may come from the work of a process that has replaced this one. Then
+ * `err` says that instead. */
+void ledger_topic_explain(struct ledger_topic *it, struct err *err);
+
+/* Ends a sync that is under way. Accepts NULL. */
+void ledger_topic_interrupt(struct ledger_topic *it);
+
+/* ---- for others to see; all accept NULL ---- */
+
+/* Another process runs the job, and this one waits to take over. */
+bool ledger_topic_is_standby(const struct ledger_topic *it);
+
+/* Of pages that this process has sent, before compression. */
+int64_t ledger_topic_sent_bytes(const struct ledger_topic *it);
+
+/* A batch had so many bytes of input. Warns once if the pages are far more. */
+void ledger_topic_weigh(struct ledger_topic *it, size_t input_bytes);
+
+/* ---- for those who only read: these fence nobody ---- */
+
+/* What a start would find now. */
+struct ledger_topic_look {
+    struct topic_info info; /* without its name; no partitions = the topic isn't there */
+    struct ledger_head head;
+    bool restores;
+};
+
+/* Errors are those with which a start would be refused. `look_out->info` is filled even then. */
+MUST_CHECK bool ledger_topic_look(const struct config *config, const struct patience *patience,
+                                  struct ledger_topic_look *look_out, struct err *err);
+
+/* K11, the recovery tool. Unless the file at ledger.path is the job's newest ledger, this restores
+ * that into a temporary folder, sets config->ledger_path, and says so on stderr. The folder goes
+ * when the process ends. `may_be_old`: if the topic can't tell, a file that is there serves, with a
+ * warning. Does nothing without the setting. */
+MUST_CHECK bool ledger_topic_read_copy(struct config *config, bool may_be_old, struct err *err);
+
+#endif
