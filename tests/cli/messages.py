@@ -50,6 +50,7 @@ RELAYED: dict[str, list[str | None]] = {
     "database_shared.c": ["writes the missing rows again"],
     "drift.c": [None],  # drift_add_sign(), whose callers count
     "log.c": ["nobody read the log"],
+    "main.c": [None],  # the error that ends the program
     "markers.c": ["has a hanging transaction of this job"],
     "output_table_source.c": ["may differ from its source now"] * 2,
     "patterns.c": ["isn't there any more: the job goes on without it"],
@@ -71,7 +72,7 @@ SHARED = {
     "records ... take each other's place": 2, "may differ from its source now": 2,
     "became the default of the column": 3, "gets Debezium's placeholder": 2,
     "a recovery would then stop": 2, "both read the records between": 3,
-    "Oncesink carries out no rules": 2, "with a new producer": 2, "the service manager": 3,
+    "Oncesink carries out no rules": 2, "with a new producer": 3, "the service manager": 3,
     "has no effect": 5, "should be below": 2, "the first batch of this new ledger": 2,
     "has ..., which belongs to the value": 2, "the table ... is new and empty": 2,
     "The key counts": 2, "U+0000": 2, "U+FFFD": 2,
@@ -80,7 +81,7 @@ SHARED = {
 STRING = r'"(?:\\.|[^"\\\n])*"'
 # Each log_line() counts, but for the line that tells of a settled batch.
 CALL = re.compile(
-    r"^ +(?:\w+ = )?(?:log_warning\(|\w+\(LOG_WARNING|copy_warning_add\(|drift_add_sign\("
+    r"^ +(?:\w+ = )?(?:log_warning\(|(?!log_set_level)\w+\(LOG_WARNING|copy_warning_add\(|drift_add_sign\("
     r'|log_line\((?!level,\s+"batch %s settled)'
     rf'|strlist_add\(\s*&[\w>.-]*signs,)((?:{STRING}|[^;"])*);', re.M)
 

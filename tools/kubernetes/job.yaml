@@ -38,7 +38,7 @@ metadata:
   name: orders
 spec:
   serviceName: orders
-  replicas: 1 # more only with group.share = true
+  replicas: 1 # more only with group.share or ledger.topic
   podManagementPolicy: Parallel # else a pod that isn't ready blocks updates and scaling
   selector:
     matchLabels: {app: orders}

@@ -1,9 +1,11 @@
 """oncesink-kubernetes(7) without Kubernetes: its commands as they stand there, and the manifests with no other edit
 than the brokers' address, on a real Kafka with TLS, a password and ACLs. pods.py stands in for kubelet and kubectl."""
 
+import contextlib
 import re
 import shutil
 import socket
+import sqlite3
 
 import pytest
 
@@ -24,6 +26,7 @@ SECRET = START.splitlines()[0]
 TAKE_VOLUME, MEND, GIVE_BACK = blocks(PAGE, "WHEN A POD RESTARTS WITH 77")
 BACK_UP, RESTORE = blocks(PAGE, "Backups")
 START_SHARED, TO_POSTGRES, STOP_SHARED = blocks(PAGE, "A SHARED JOB")
+START_FAILOVER, = blocks(PAGE, "A JOB WITH A STANDBY")
 FROM_SOURCE, START_REPAIR = blocks(PAGE, "REPAIRING A COPY OF A DATABASE")
 
 
@@ -81,7 +84,7 @@ def refused(node, line):
 
 def test_all_pods_have_the_same_image_user_and_files():
     job, shared = manifest("job.yaml")["StatefulSet"], manifest("shared.yaml")["Deployment"]
-    pods = [job["spec"]["template"], shared["spec"]["template"],
+    pods = [job["spec"]["template"], shared["spec"]["template"], manifest("failover.yaml")["Deployment"]["spec"]["template"],
             manifest("recover.yaml")["Pod"], manifest("recover-shared.yaml")["Pod"]]
     assert len(list(MANIFESTS.iterdir())) == len(pods) + 1      # repair.yaml has the next test
     first, *others = [pod["spec"] for pod in pods]
@@ -174,6 +177,59 @@ def test_a_shared_copy_is_recovered_after_77(at, node):
     node.kubectl(f"kubectl exec orders-recover -- {command} --yes")
     node.kubectl("kubectl delete pod orders-recover\nkubectl scale deployment orders --replicas=1")
     await_copied(at, node)
+
+
+def test_a_standby_keeps_the_table_through_a_lost_pod_an_update_and_77(at, node):
+    grants = blocks("oncesink-failover.7", "SETTING IT UP")[0].splitlines()[1:]
+    at("acls", user="orders", acls=[
+        [line.split()[-2][2:].replace("-", "_"), line.split()[-1], right.replace("Configs", "_configs")]
+        for line in grants for right in re.findall(r"--operation (\w+)", line)])
+    at("create_topics", topics={"orders-bad": {"partitions": 1}})
+    at("acls", user="orders", acls=[["topic", "orders-bad", right] for right in ("read", "write", "describe_configs")])
+    node.settings["error.topic"] = "orders-bad"
+    fed = 0
+
+    def sell(*more):
+        nonlocal fed
+        values = [*more, *(encoded({"shop": "north", "cents": fed + number}) for number in range(COUNT))]
+        at("produce", records=[{"topic": "orders", "partition": number % 3, "key": None, "value": value}
+                               for number, value in enumerate(values)])
+        fed += COUNT
+
+    def await_total():
+        """The name of the pod that works."""
+        def working():
+            return [name for name, pod in node.pods.items() if re.search(r"\bready\b", pod.log())]
+
+        def is_right():
+            ledger = node.pods[working()[0]].folder / "ledger/orders.db"
+            with contextlib.closing(sqlite3.connect(f"file:{ledger}?mode=ro", uri=True)) as connection:
+                return connection.execute("SELECT * FROM revenue").fetchall() == [("north", sum(range(fed)))]
+        await_true("one pod works, and has the total", lambda: len(working()) == 1 and is_right())
+        return working()[0]
+
+    sell()
+    node.kubectl(f"{SECRET}\n{START_FAILOVER}")
+    lost = node.pods.pop(await_total())
+    standby, = node.pods.values()
+    assert "standby" in standby.probe("readinessProbe")[1] and standby.probe("livenessProbe")[0] == 200
+    lost.process.kill()
+    lost.process.wait()
+    sell()
+    await_total()
+
+    node.kubectl("kubectl rollout restart deployment orders\nkubectl rollout status deployment orders")
+    sell()
+    await_total()
+
+    sell(encoded("no JSON"))
+    assert [pod.wait() for pod in node.pods.values()] == [77, 77]
+    node.kubectl(STOP_SHARED)
+    command, = [line[line.index("oncesink-recover "):] for line in refused(node, MEND.splitlines()[0]).splitlines()
+                if "oncesink-recover skip" in line]
+    node.kubectl(f"kubectl exec orders-recover -- {command} --yes")
+    node.kubectl("kubectl delete pod orders-recover\nkubectl scale deployment orders --replicas=2")
+    await_total()
 
 
 def test_pods_without_volumes_fill_postgres_and_retry(at, node, database):

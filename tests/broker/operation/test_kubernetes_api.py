@@ -81,6 +81,17 @@ def test_the_shared_copy_gets_its_pods(plane):
     plane.kubectl("delete", "-f", "shared.yaml", "-f", "recover-shared.yaml")
 
 
+def test_the_job_with_a_standby_gets_its_pods_and_keeps_them_until_new_ones_are_ready(plane):
+    start, = blocks(PAGE, "A JOB WITH A STANDBY")
+    follow(plane, start)
+    await_pods(plane, "metadata.labels.app", *["orders"] * 2)
+    plane.kubectl("rollout", "restart", "deployment", "orders")
+    await_pods(plane, "metadata.labels.app", *["orders"] * 4)
+    plane.kubectl("scale", "deployment", "orders", "--replicas=0")
+    await_pods(plane, "metadata.name")
+    plane.kubectl("delete", "-f", "failover.yaml")
+
+
 def test_the_repair_gets_its_pod(plane):
     _, start = blocks(PAGE, "REPAIRING A COPY OF A DATABASE")
     follow(plane, start)
