@@ -107,6 +107,7 @@ wrong_lines() { grep -oP ': job.conf:\K\d+' <<<"$output" | xargs; }
     suggests 64 split oncesink-simulate spilt
     suggests 64 debezium tools/demo debezuim
     suggests 64 --shared tools/demo shared
+    suggests 64 failover tools/demo --failover
 }
 
 @test "a JDBC sink's name and a kind of records get a suggestion" {

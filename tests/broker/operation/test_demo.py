@@ -1,4 +1,5 @@
-"""`tools/demo debezium`, typed as in a terminal. However it ends, none of its processes and files is left."""
+"""`tools/demo debezium` and `failover`, typed as in a terminal. However one ends, none of its processes and files is
+left."""
 
 import contextlib
 import os
@@ -23,7 +24,7 @@ class Demo:
         self.folder, self.said = pathlib.Path(folder), ""
         self.folder.chmod(0o755)
         self.process = subprocess.Popen(
-            [CHECKOUT / "tools/demo", "debezium", *options], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+            [CHECKOUT / "tools/demo", *options], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
             env={**os.environ, "TMPDIR": folder}, start_new_session=True, preexec_fn=die_with_parent)
 
     def read_until(self, words):
@@ -61,7 +62,7 @@ def new_demo():
 
 @in_full_size
 def test_it_ends_with_equal_tables_and_keeps_them_up_to_date_until_ctrl_c(new_demo):
-    demo = new_demo("--keep")
+    demo = new_demo("debezium", "--keep")
     demo.read_until("Ctrl-C")
     assert re.findall(r"^ +public\.(\w+) +[\d,]+ +(?:[\d,]+ )?(equal|differ in: is_gift)", demo.said, re.M) == [
         ("customers", "equal"), ("orders", "equal"), ("visits", "equal"),
@@ -81,7 +82,7 @@ def test_it_ends_with_equal_tables_and_keeps_them_up_to_date_until_ctrl_c(new_de
 
 
 def test_a_signal_ends_it_while_the_servers_start(new_demo):
-    demo = new_demo()
+    demo = new_demo("debezium")
     demo.read_until("PostgreSQL runs")
     demo.process.terminate()
     demo.assert_ends_with(143)
@@ -89,15 +90,39 @@ def test_a_signal_ends_it_while_the_servers_start(new_demo):
 
 @in_full_size
 def test_it_ends_by_itself(new_demo):
-    demo = new_demo()
+    demo = new_demo("debezium")
     demo.assert_ends_with(0)
     assert EQUAL in demo.said
 
 
 @in_full_size
 def test_it_fails_if_the_job_ends(new_demo):
-    demo = new_demo()
+    demo = new_demo("debezium")
     demo.read_until("started again")
     os.kill(demo.processes()["oncesinkd"], signal.SIGKILL)
     demo.assert_ends_with(1)
     assert "demo: " in demo.said.split("started again")[1] and EQUAL not in demo.said
+
+
+def test_the_standby_has_the_right_totals(new_demo):
+    demo = new_demo("failover")
+    demo.assert_ends_with(0)
+    assert "the ledger is restored from ledger.topic" in demo.said
+    assert re.search(r"all 997 shops +([\d,]{9,}) +\1\n.*missing +0\n +doubled +0\n", demo.said, re.S), demo.said
+
+
+@in_full_size
+def test_the_failover_fails_if_the_standby_ends(new_demo):
+    demo = new_demo("failover")
+    demo.read_until("kill -9 of A")
+    os.kill(demo.processes()["oncesinkd"], signal.SIGKILL)
+    demo.assert_ends_with(1)
+    assert "demo: " in demo.said and "total is right" not in demo.said
+
+
+@in_full_size
+def test_ctrl_c_ends_the_failover(new_demo):
+    demo = new_demo("failover")
+    demo.read_until("B waits")
+    os.killpg(demo.process.pid, signal.SIGINT)
+    demo.assert_ends_with(130)
