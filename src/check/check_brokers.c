@@ -16,7 +16,7 @@
 #include "core/transaction.h"
 #include "kafka/client.h"
 #include "kafka/create_topic.h"
-#include "kafka/group_members.h"
+#include "kafka/group_offsets.h"
 #include "kafka/list_offsets.h"
 #include "kafka/topic_sides.h"
 #include "ledger/ledger.h"
@@ -386,17 +386,16 @@ static void check_shared_ids(struct check *check)
 
 /* ---- ledger.topic ---- */
 
+/* Reading an offset needs the ACL Describe, which Read implies. */
 static void check_standby_group(struct check *check, const char *group)
 {
-    enum group_use use;
+    struct group_offset item = {.topic = group};
     struct err err;
 
-    if (group_members_ask_use(check->admin[SIDE_INPUTS], group, false, &check->patience, &use,
-                              &err)) {
-        check_say(check, "standby", group, "is the group of the job's processes, and has %s now",
-                  use == GROUP_USE_MEMBERS ? "some" : "none");
-    } else if (err.cause == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED) {
-        check_say(check, "standby", group, "is the group of the job's processes");
+    check_say(check, "standby", group, "is the group of the job's processes");
+    if (!group_offsets_read(check->admin[SIDE_INPUTS], group, OFFSETS_AS_THEY_ARE, &item, 1,
+                            &check->patience, &err) &&
+        err.cause == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED) {
         need(check, SIDE_INPUTS, "join it", "Read", "group", group);
     }
 }
@@ -504,20 +503,11 @@ static void say_untested(struct check *check, bool sends_rows)
 /* If a start would restore the ledger, all checks look at a copy of that. */
 static bool find_ledger(struct check *check, struct config *config, struct err *err)
 {
-    if (config->ledger_topic == NULL) {
-        return true;
-    }
-    if (!ledger_topic_look(config, &check->patience, &check->topic_look, err)) {
+    check->ledger_path = mem_text(config->ledger_path);
+    if (!ledger_topic_read_copy(config, &check->topic_look, err)) {
         check->topic_fault = *err;
-        return err->kind != ERR_TEMPORARY;
     }
-    if (check->topic_look.restores) {
-        check->restored_path = mem_text(config->ledger_path);
-        if (!ledger_topic_read_copy(config, false, err)) {
-            check->topic_fault = *err;
-        }
-    }
-    return true;
+    return check->topic_fault.kind != ERR_TEMPORARY;
 }
 
 bool check_open(struct check *check, struct config *config, bool sends_rows, FILE *out,
@@ -537,7 +527,7 @@ bool check_open(struct check *check, struct config *config, bool sends_rows, FIL
 
 void check_close(struct check *check)
 {
-    free(check->restored_path);
+    free(check->ledger_path);
     for (enum side side = 0; side < SIDES; side++) {
         free(check->reach[side]);
     }

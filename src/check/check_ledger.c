@@ -65,17 +65,17 @@ static bool find_mark(const struct check *check, struct mark_text *mark_out, siz
     return ok;
 }
 
-/* `to_come`: how the file will get there; NULL = it is there. */
-static void check_folder(struct check *check, const char *ledger_path, const char *to_come)
+static void check_folder(struct check *check, bool is_new)
 {
-    char *path = mem_text(ledger_path);
+    char *path = mem_text(check->ledger_path);
     const char *folder = dirname(path);
     struct statvfs disk;
 
-    if (to_come != NULL) {
-        check_say(check, "ledger", ledger_path, "%s; %" PRIu64 " MiB are free there", to_come,
+    if (is_new) {
+        check_say(check, "ledger", check->config->ledger_path,
+                  "is new: the first start creates it; %" PRIu64 " MiB are free there",
                   statvfs(folder, &disk) == 0 ? (uint64_t)disk.f_bavail * disk.f_frsize / MIB : 0);
-    } else if (access(ledger_path, W_OK) != 0) {
+    } else if (access(check->config->ledger_path, W_OK) != 0) {
         check_fault(check, "this user can't write into it: %s", strerror(errno));
     }
     if (access(folder, W_OK | X_OK) != 0) {
@@ -276,7 +276,7 @@ void check_ledger(struct check *check)
         return; /* nothing tells which ledger would go on */
     }
     if (access(check->config->ledger_path, F_OK) != 0) {
-        check_folder(check, check->config->ledger_path, "is new: the first start creates it");
+        check_folder(check, true);
         if (has_run_alone) {
             check_fault(check,
                         "the job has run with another ledger: %suse that ledger (ledger.path), or, "
@@ -292,18 +292,15 @@ void check_ledger(struct check *check)
         check_fault(check, "%s", err.text);
         return;
     }
-    if (check->restored_path != NULL) {
-        check_folder(check, check->restored_path, "will be restored from ledger.topic");
-    } else {
-        check_say(check, "ledger", check->config->ledger_path, "has settled batch %" PRId64,
-                  ledger_identity(ledger)->settled);
-    }
+    check_say(check, "ledger", check->ledger_path, "%shas settled batch %" PRId64,
+              check->topic_look.restores ? "will be restored from ledger.topic, which " : "",
+              ledger_identity(ledger)->settled);
     if (has_run_alone && strcmp(mark.uuid, ledger_identity(ledger)->uuid) != 0) {
         check_fault(check, "the group's offsets are of another ledger (%s): %s %s", mark.uuid,
                     ownership_use_that(check->config, has_tables).text,
                     ownership_command(has_tables).text);
     }
-    check_folder(check, check->config->ledger_path, NULL);
+    check_folder(check, false);
     if (!ledger_check_job(ledger, check->config->job_name, &err) ||
         !clusters_check_ledger(check->config, check->admin, ledger, &err) ||
         !check_read_inputs(check, ledger, &err) || !check_losses(check, ledger, &err) ||

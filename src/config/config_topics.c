@@ -24,6 +24,10 @@ static bool check_target(const struct config *config, const char *setting, const
                        "records",
                        config_row_origin(config, setting), setting, input, target);
     }
+    if (config->ledger_topic != NULL && strcmp(config->ledger_topic, target) == 0) {
+        return err_set(err, ERR_SETTINGS, 0, "%s: %s for '%s' is '%s', which is ledger.topic too",
+                       config_row_origin(config, setting), setting, input, target);
+    }
     if (!config->two_clusters && strlist_has(&config->input_topics, target)) {
         return err_set(err, ERR_SETTINGS, 0,
                        "%s: %s for '%s' is '%s', which is in input.topics too: the job would read "
@@ -181,21 +185,6 @@ bool config_topics_check_sending(const struct config *config, struct err *err)
                    config_row_origin(config, "ledger.topic"));
 }
 
-static bool is_written(const struct config *config, const char *topic)
-{
-    bool is = strcmp(config->output_topic, topic) == 0 || strcmp(config->error_topic, topic) == 0;
-
-    for (size_t i = 0; !is && i < config->input_topics.count; i++) {
-        char *output = config_topic_name(config->output_topic, config->input_topics.items[i]);
-        char *errors = config_topic_name(config->error_topic, config->input_topics.items[i]);
-
-        is = strcmp(output, topic) == 0 || strcmp(errors, topic) == 0;
-        free(output);
-        free(errors);
-    }
-    return is;
-}
-
 /* NULL = nothing is wrong. */
 static const char *ledger_topic_fault(const struct config *config)
 {
@@ -211,8 +200,8 @@ static const char *ledger_topic_fault(const struct config *config)
         return "can't go with output.bootstrap.servers: no transaction reaches that cluster, so "
                "nothing stops a replaced machine that wakes up";
     }
-    if (strlist_has(&config->input_topics, topic) || is_written(config, topic)) {
-        return "is an input, an output or a dead-letter topic of the job: give it another name";
+    if (strlist_has(&config->input_topics, topic)) {
+        return "is in input.topics too: give it another name";
     }
     if (strcmp(topic, config->group_id) == 0 || strcmp(topic, config->transactional_id) == 0 ||
         (config->start_group != NULL && strcmp(topic, config->start_group) == 0)) {

@@ -13,12 +13,14 @@
 #include "kafka/client.h"
 #include "kafka/client_reaper.h"
 #include "kafka/membership.h"
+#include "ledger/ledger_scratch.h"
 #include "parts/database/database.h"
 #include "parts/members/members.h"
 #include "parts/reconfigure/reconfigure.h"
 #include "parts/until_end/until_end.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 /* What a delivery tells the job. */
 
@@ -83,6 +85,21 @@ static bool refuse_second(const struct job *job, struct err *err)
                    "%s; if several processes shall do the job: oncesink-sharing(7)", locked.text);
 }
 
+/* A standby with a typo would look ready until it is needed. It has no ledger yet, so a table that
+ * the SQL only reads may be missing. */
+static bool check_sql_early(const struct config *config, struct err *err)
+{
+    struct ledger *scratch = NULL;
+    struct pipeline *pipeline = NULL;
+    const bool ok = config->pipeline_sql == NULL || config->output_table != NULL ||
+                    (ledger_scratch_open("", config->job_name, false, &scratch, err) &&
+                     pipeline_open(config, scratch, 0, &pipeline, err));
+
+    pipeline_close(pipeline);
+    ledger_close(scratch);
+    return ok || strstr(err->text, "no such table") != NULL;
+}
+
 /* This may take for ever. So the service counts as up, and its status tells what it does. A script
  * that waits for the end prefers an error. */
 bool job_take_over(struct job *job, struct err *err)
@@ -95,7 +112,7 @@ bool job_take_over(struct job *job, struct err *err)
     if (!ledger_topic_open(job->runtime.config, &patience, &job->ledger_topic, err)) {
         return err->kind == ERR_LOCKED && err_wrap(err, "a standby needs a ledger.path of its own");
     }
-    if (!status_listen(job, err)) {
+    if (!check_sql_early(job->runtime.config, err) || !status_listen(job, err)) {
         return false;
     }
     status_ready(job);
@@ -113,7 +130,7 @@ bool job_open_ledger(struct job *job, struct err *err)
         .compresses = !job->topics.keeper->shares_inputs,
         .stopped = patience.stopped,
         .stopped_arg = patience.arg,
-        .locked = ledger_topic_file(job->ledger_topic),
+        .locked = ledger_topic_lock(job->ledger_topic),
     };
     bool found;
 

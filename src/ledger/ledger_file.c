@@ -18,7 +18,7 @@
 
 #define AWAY_PREFIX "old-ledger."
 
-enum { TIMELINE_SCHEMA = 28, CHECK_STEPS = 100000 };
+enum { TIMELINE_SCHEMA = 28 };
 
 /* A ledger's files. SQLite would take an old -wal for that of a new ledger. */
 static const char *const ENDINGS[] = {"", "-wal", "-shm", "-journal"};
@@ -43,38 +43,18 @@ static char *file_beside(const char *path, const char *name)
 
 /* ---- the lock ---- */
 
-bool ledger_file_lock(const char *path, struct ledger_file **file_out, struct err *err)
+bool ledger_file_lock(const char *path, struct ledger_file *file, struct err *err)
 {
-    struct ledger_file *file = mem_zero(sizeof(*file));
-
     file->unopened = ledger_new(path);
     if (!ledger_find_file(file->unopened, true, err) || !ledger_lock(file->unopened, err)) {
-        ledger_file_free(file);
         return false;
     }
-    if (!file_has_bytes(file->unopened->real_path, "")) {
-        unlink(file->unopened->real_path); /* it was made only to learn the lock's path */
+    file->path = file->unopened->real_path;
+    file->lock_path = file->unopened->lock_path;
+    if (!file_has_bytes(file->path, "")) {
+        unlink(file->path); /* it was made only to learn the lock's path */
     }
-    *file_out = file;
     return true;
-}
-
-void ledger_file_free(struct ledger_file *file)
-{
-    if (file != NULL) {
-        ledger_close(file->unopened);
-        free(file);
-    }
-}
-
-const char *ledger_file_path(const struct ledger_file *file)
-{
-    return file->unopened->real_path;
-}
-
-const char *ledger_file_lock_path(const struct ledger_file *file)
-{
-    return file->unopened->lock_path;
 }
 
 /* ---- what the file is ---- */
@@ -112,36 +92,22 @@ static bool look_at_row(struct ledger *ledger, const char *job, struct local_led
     return ok;
 }
 
-static int look_is_stopped(void *arg)
-{
-    const struct ledger *ledger = arg;
-
-    return ledger->stopped != NULL && ledger->stopped(ledger->stopped_arg);
-}
-
 /* This connection lacks the functions that the user's tables may call. So it ignores their CHECKs,
  * and a check that can't be compiled finds nothing. */
-static bool look_at_pages(struct ledger *ledger, const struct patience *patience,
-                          struct local_ledger *local, struct err *err)
+static bool look_at_pages(struct ledger *ledger, struct local_ledger *local, struct err *err)
 {
     bool has_fault = false;
 
-    ledger->stopped = patience->stopped;
-    ledger->stopped_arg = patience->arg;
-    sqlite3_progress_handler(ledger->db, CHECK_STEPS, look_is_stopped, ledger);
     if (ledger_exec(ledger, "PRAGMA ignore_check_constraints = ON", err) &&
         ledger_ask_if(ledger, &has_fault, err,
                       "SELECT 1 FROM pragma_quick_check(1) WHERE quick_check <> 'ok'")) {
         local->state = has_fault ? LOCAL_DAMAGED : LOCAL_SOUND;
         return true;
     }
-    if (err->cause == SQLITE_INTERRUPT) {
-        return err_set(err, ERR_STOPPED, 0, "asked to stop while the ledger was checked");
-    }
     return err->cause == SQLITE_ERROR;
 }
 
-bool ledger_file_look(const char *path, const char *job, const struct patience *check,
+bool ledger_file_look(const char *path, const char *job, bool checks,
                       struct local_ledger *local_out, struct err *err)
 {
     struct local_ledger local = {.state = LOCAL_DAMAGED};
@@ -153,7 +119,7 @@ bool ledger_file_look(const char *path, const char *job, const struct patience *
         return true;
     }
     ok = ledger_open_as_it_is(path, &ledger, err) && look_at_row(ledger, job, &local, err) &&
-         (check == NULL || local.state != LOCAL_SOUND || look_at_pages(ledger, check, &local, err));
+         (!checks || local.state != LOCAL_SOUND || look_at_pages(ledger, &local, err));
     ledger_close(ledger);
     if (!ok && err->kind == ERR_LEDGER && err->cause == SQLITE_EMPTY) {
         local.state = LOCAL_NONE; /* a start was killed before it had made the schema */
@@ -293,7 +259,7 @@ static bool restore_check(const struct ledger_restore *restore, const struct led
                           struct err *err)
 {
     struct local_ledger made;
-    const bool ok = ledger_file_look(restore->made, head->job, NULL, &made, err);
+    const bool ok = ledger_file_look(restore->made, head->job, false, &made, err);
 
     file_delete(restore->made, 1);
     return ok && ((made.state == LOCAL_SOUND && strcmp(made.uuid, head->uuid) == 0 &&

@@ -6,25 +6,22 @@
 #ifndef LEDGER_FILE_H
 #define LEDGER_FILE_H
 
-#include "base/wait.h"
 #include "ledger/ledger.h"
 #include "protocol/ledger_head.h"
 
+struct ledger_file {
+    struct ledger *unopened; /* has only the lock, until ledger_close */
+    const char *path;        /* without symbolic links */
+    const char *lock_path;   /* that file stays when the ledger is replaced */
+};
+
 /* Takes the ledger's lock as ledger_open does, but the file needn't be there. ledger_open shares it
- * by `locked` in its options. */
-MUST_CHECK bool ledger_file_lock(const char *path, struct ledger_file **file_out, struct err *err);
-void ledger_file_free(struct ledger_file *file); /* accepts NULL */
+ * by `locked` in its options. `unopened` must be closed also after a failure. */
+MUST_CHECK bool ledger_file_lock(const char *path, struct ledger_file *file, struct err *err);
 
-/* Without symbolic links. */
-const char *ledger_file_path(const struct ledger_file *file);
-
-/* The lock's path. That file stays when the ledger is replaced. */
-const char *ledger_file_lock_path(const struct ledger_file *file);
-
-/* Only reads, also while the service runs. `check`: NULL = reads no more than the ledger's own row.
- * Else all pages are checked, as that patience allows. Errors are those of ledger_open: the file is
- * no ledger, or another job's. */
-MUST_CHECK bool ledger_file_look(const char *path, const char *job, const struct patience *check,
+/* Only reads, also while the service runs. `checks`: all pages, and not only the ledger's own row.
+ * Errors are those of ledger_open: the file is no ledger, or another job's. */
+MUST_CHECK bool ledger_file_look(const char *path, const char *job, bool checks,
                                  struct local_ledger *local_out, struct err *err);
 
 /* A ledger that is in the way goes into a new folder beside it, with its -wal file. The first call

@@ -17,7 +17,6 @@
 #include "ledger/ledger_pages.h"
 
 #include "base/mem.h"
-#include "base/wait.h"
 #include "ledger/ledger_internal.h"
 
 #include <assert.h>
@@ -61,8 +60,6 @@ struct ledger_pages {
     struct page_place *places; /* during a sync */
     bool is_sent;
     struct err err; /* why it isn't */
-
-    bool has_waited; /* of the main thread alone: the replica may have told a reason */
 };
 
 /* ---- on the thread that syncs ---- */
@@ -207,7 +204,7 @@ void ledger_pages_wait(struct ledger *ledger, int64_t waited_ms)
 {
     const struct ledger_replica *replica = ledger->pages->replica;
 
-    ledger->is_waiting = ledger->pages->has_waited = true;
+    ledger->is_waiting = true;
     replica->wait(replica->arg, waited_ms);
     ledger->is_waiting = false;
 }
@@ -221,10 +218,6 @@ bool ledger_pages_conclude(struct ledger *ledger, struct err *err)
         return true;
     }
     if (pages->is_sent) {
-        if (pages->has_waited) {
-            wait_over();
-        }
-        pages->has_waited = false;
         pages->sent_frames = pages->frames;
         pages->sent_pages = pages->head.pages;
         pages->is_owed = pages->others_wrote = false;
@@ -299,25 +292,18 @@ bool ledger_pages_sync(struct ledger *ledger, struct err *err)
     return ledger_commit(ledger, err);
 }
 
-bool ledger_pages_renew(struct ledger *ledger, bool must, struct err *err)
+void ledger_pages_renew(struct ledger *ledger, bool must)
 {
     struct ledger_pages *pages = ledger->pages;
     struct err ignored; /* a lock, or a full disk: the next call tries again */
     int64_t version = 0;
-    bool is_synced;
 
-    if (!ledger_synced(ledger, false, &is_synced, err)) {
-        return false;
-    }
-    if (!is_synced || !ledger_ask(ledger, &version, &ignored, "PRAGMA data_version")) {
-        return true;
-    }
     pages->must_count |= must;
-    if ((pages->must_count || version != pages->data_version) &&
+    if (ledger_ask(ledger, &version, &ignored, "PRAGMA data_version") &&
+        (pages->must_count || version != pages->data_version) &&
         ledger_begin_if_free(ledger, &ignored) && !ledger_commit(ledger, &ignored)) {
         ledger_rollback(ledger);
     }
-    return true;
 }
 
 /* ---- beginning and end ---- */

@@ -46,8 +46,8 @@ MUST_CHECK bool ledger_pages_follow(struct ledger *ledger, struct ledger_replica
 MUST_CHECK bool ledger_pages_sync(struct ledger *ledger, struct err *err);
 
 /* The same if another program has written to the ledger (K4, other programs), or if `must`. But it
- * waits for nothing, and does nothing while the ledger is busy. Fails only if a sync has. */
-MUST_CHECK bool ledger_pages_renew(struct ledger *ledger, bool must, struct err *err);
+ * waits neither for a lock nor for this sync. */
+void ledger_pages_renew(struct ledger *ledger, bool must);
 
 /* In `send`: reads one of the changed pages, which are in the order of their numbers. */
 MUST_CHECK bool ledger_changes_read(const struct ledger_changes *changes, size_t index,

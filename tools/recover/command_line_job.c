@@ -88,7 +88,7 @@ bool command_line_settings(const struct command_line *line, struct config **conf
     }
     *config_out = config_new();
     return command_line_configure(line, *config_out, err) && config_finish(*config_out, 0, err) &&
-           ledger_topic_read_copy(*config_out, true, err) &&
+           ledger_topic_read_copy(*config_out, NULL, err) &&
            command_line_finds((*config_out)->ledger_path, err);
 }
 

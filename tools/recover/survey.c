@@ -48,7 +48,7 @@ static bool survey_find_ledger(struct survey *survey, unsigned takes, struct err
         return true; /* compare and repair have no ledger */
     }
     if (!survey->line.yes || (takes & TAKES_GROUP) != 0) {
-        return ledger_topic_read_copy(survey->config, false, err);
+        return ledger_topic_read_copy(survey->config, &(struct ledger_topic_look){0}, err);
     }
     log_set_level(LOG_WARNING); /* it tells of a file that is moved away */
     ok = ledger_topic_open(survey->config, &survey->patience, &survey->ledger_topic, err) &&
@@ -143,7 +143,7 @@ static bool load_rows(struct survey *survey, struct err *err)
 
 bool survey_open_file(struct survey *survey, struct ledger_options options, struct err *err)
 {
-    options.locked = ledger_topic_file(survey->ledger_topic);
+    options.locked = ledger_topic_lock(survey->ledger_topic);
     options.read_only &= options.locked == NULL; /* mend previews, and then writes */
     return ledger_open(&options, &survey->ledger, err) &&
            (options.locked == NULL ||

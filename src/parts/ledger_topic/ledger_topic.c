@@ -7,9 +7,8 @@
  *
  * The first look spares the other process. The second one decides.
  *
- * K9, the lost topic. A sync notices offsets that go back, and records between ours. The watch asks
- * where the log begins and ends. If the end isn't ours, it only commits: that sync finds out
- * why. */
+ * K9, the lost topic. A sync notices offsets that go back. The watch asks where the log begins and
+ * ends. If the end isn't ours, it only commits: that sync finds out why. */
 #include "parts/ledger_topic/ledger_topic_internal.h"
 
 #include "base/clamp.h"
@@ -22,10 +21,10 @@
 #include <string.h>
 
 enum {
-    LOOK_MS = 1000, /* for other programs' edits */
-    ASK_MS = 2000,
-    STOP_AFTER_MS = 2000, /* a sync may take so long even after a stop */
-    TELL_AFTER_MS = 3000,
+    LOOK_MS = 1000,  /* for other programs' edits */
+    ASK_MS = 3000,   /* for the log's start and end, */
+    ANSWER_MS = 500, /* … and so long the answer may take */
+    LATE_MS = 2000,  /* a sync may take so long without a word, and even after a stop */
     SHORT_PATIENCE_MS = 5000,
     FENCED_PAUSE_MS = 1000, /* whoever has fenced us needs a moment to commit `owner` */
     BACK_OFF_MS = 200,
@@ -42,11 +41,6 @@ bool topic_refuse_lost(const struct ledger_topic *it, const char *what, struct e
                    what);
 }
 
-static bool topic_is_anothers(const struct ledger_topic *it, const struct ledger_image *tail)
-{
-    return tail->writer[0] != '\0' && strcmp(tail->writer, it->replica.timeline.id) != 0;
-}
-
 /* A topic that has lost its end may show an earlier owner. But its head is older than ours then. */
 bool topic_check_writer(const struct ledger_topic *it, const struct ledger_image *tail,
                         struct err *err)
@@ -54,7 +48,7 @@ bool topic_check_writer(const struct ledger_topic *it, const struct ledger_image
     if (tail->writer[0] == '\0' || tail->head.timeline.commits < it->replica.acknowledged) {
         return topic_refuse_lost(it, "has lost its end, or was created again", err);
     }
-    return !topic_is_anothers(it, tail) ||
+    return strcmp(tail->writer, it->replica.timeline.id) == 0 ||
            err_set(err, ERR_LOCKED, 0,
                    "another process has taken the job over, by ledger.topic '%s'; nothing is lost, "
                    "and the next start here is a standby",
@@ -87,8 +81,7 @@ void ledger_topic_explain(struct ledger_topic *it, struct err *err)
     }
     patience = it->patience;
     it->patience = (struct patience){.timeout_ms = SHORT_PATIENCE_MS};
-    if (topic_read_tail(it, 0, &tail, &log, &found) && topic_is_anothers(it, &tail) &&
-        !topic_check_writer(it, &tail, &found)) {
+    if (topic_read_tail(it, 0, &tail, &log, &found) && !topic_check_writer(it, &tail, &found)) {
         *err = found;
     }
     it->patience = patience;
@@ -125,7 +118,6 @@ static bool topic_replace_producer(struct ledger_topic *it, struct err *err)
 static bool topic_mend(void *arg, struct err *err)
 {
     struct ledger_topic *it = arg;
-    const struct err failure = *err;
 
     if (it->writer.timeouts >= TIMEOUTS_MAX) {
         return err_set(err, ERR_SETTINGS, 0,
@@ -133,12 +125,7 @@ static bool topic_mend(void *arg, struct err *err)
                        "transaction may: raise transaction.timeout.ms, which is %" PRId64,
                        it->name, it->config->transaction_timeout_ms);
     }
-    if (failure.kind == ERR_CONTENT) {
-        return err_set(err, ERR_SETTINGS, failure.cause,
-                       "ledger.topic '%s': %s. Give it the brokers' default limits", it->name,
-                       failure.text);
-    }
-    if (failure.kind == ERR_DECISION) {
+    if (err->kind == ERR_DECISION) {
         return err_wrap(err, "ledger.topic '%s'", it->name);
     }
     while (err->kind == ERR_PRODUCER) {
@@ -155,88 +142,44 @@ static bool topic_mend(void *arg, struct err *err)
 
 /* ---- the watch ---- */
 
-/* Asks now and then. True: `item` has the answer to a question of `kind`. */
-static bool watch_step(struct ledger_topic *it, enum offset_kind next, int64_t expected)
+/* Now and then. False: there is no answer. A topic that is gone has the span −1 to −1. */
+static bool topic_watch(struct ledger_topic *it, struct offset_span *log_out)
 {
-    struct topic_watch *watch = &it->watch;
-    bool is_done = false;
-    struct err ignored;
-    bool ok;
+    rd_kafka_resp_err_t code;
 
-    if (watch->question == NULL) {
-        if (clock_monotonic_ms() - watch->asked_ms >= ASK_MS) {
-            watch->asked_ms = clock_monotonic_ms();
-            watch->kind = next;
-            watch->expected = expected;
-            watch->item = (struct listed_offset){.topic = it->name};
-            watch->question = list_offsets_ask(it->admin, next, &watch->item, 1);
-        }
+    if (clock_monotonic_ms() - it->asked_ms < ASK_MS) {
         return false;
     }
-    ok = list_offsets_wait(watch->question, 0, &is_done, &ignored);
-    if (!ok || is_done) {
-        list_offsets_free(watch->question);
-        watch->question = NULL;
-    }
-    return ok && is_done;
-}
-
-/* Brokers say the same of a topic that has no leader now. */
-static bool watch_finds_none(const struct topic_watch *watch)
-{
-    return client_errors_is_missing(watch->item.error) ||
-           watch->item.error == RD_KAFKA_RESP_ERR__NOENT;
+    *log_out = (struct offset_span){-1, -1};
+    rd_kafka_poll(it->admin, 0); /* error events */
+    code = rd_kafka_query_watermark_offsets(it->admin, it->name, 0, &log_out->from, &log_out->until,
+                                            ANSWER_MS);
+    it->asked_ms = clock_monotonic_ms();
+    return code == RD_KAFKA_RESP_ERR_NO_ERROR || client_errors_is_missing(code);
 }
 
 /* librdkafka would wait for a deleted topic until the transaction's time is over. */
 static void topic_wait(void *arg, int64_t waited_ms)
 {
     struct ledger_topic *it = arg;
-    const struct patience *patience = &it->patience;
-    bool gives_up;
+    const bool is_stopped = it->patience.stopped != NULL && it->patience.stopped(it->patience.arg);
+    struct offset_span log;
 
-    if (waited_ms >= TELL_AFTER_MS) {
-        wait_tell_brokers("ledger.topic '%s' hasn't taken the last commit yet", it->name);
+    if (waited_ms < LATE_MS) {
+        return;
     }
-    gives_up =
-        patience->stopped != NULL && patience->stopped(patience->arg) && waited_ms >= STOP_AFTER_MS;
-    if (gives_up ||
-        (waited_ms >= TOPIC_GONE_MS && watch_step(it, OFFSET_LOG_START, it->log_start) &&
-         watch_finds_none(&it->watch))) {
+    wait_tell_brokers("ledger.topic '%s' hasn't taken the last commit yet", it->name);
+    if (is_stopped || (topic_watch(it, &log) && log.until < 0)) {
         ledger_topic_interrupt(it);
     }
 }
 
-/* A second marker leaves a gap, too. A record there would spoil the next restore. */
-static bool watch_check_gap(struct ledger_topic *it, struct err *err)
-{
-    const struct offset_span gap = it->writer.gap;
-    const struct patience patience = it->patience;
-    struct ledger_image found;
-    bool ok;
-
-    ledger_image_init(&found, NULL, 0);
-    it->patience.timeout_ms = SHORT_PATIENCE_MS;
-    ok = topic_read(it, gap, &found, NULL, err);
-    it->patience = patience;
-    topic_end_reading(it);
-    if (!ok) {
-        return err->kind == ERR_TEMPORARY; /* the next look tries again */
-    }
-    it->writer.gap = (struct offset_span){0};
-    return (!found.has_pages && found.writer[0] == '\0') ||
-           topic_refuse_lost(it, "has records of another program", err);
-}
-
 bool ledger_topic_step(struct ledger_topic *it, struct ledger *ledger, struct err *err)
 {
-    struct topic_watch *watch = &it->watch;
-    const struct listed_offset *answer = &watch->item;
-    const bool asks_end = watch->kind == OFFSET_LOG_START;
+    struct offset_span log;
     bool is_synced;
-    bool must_commit = false;
 
-    if (clock_monotonic_ms() - watch->looked_ms < LOOK_MS) {
+    if (clock_monotonic_ms() - it->looked_ms < LOOK_MS) {
         return true;
     }
     if (!standby_step(it, err) || !ledger_synced(ledger, false, &is_synced, err)) {
@@ -245,23 +188,19 @@ bool ledger_topic_step(struct ledger_topic *it, struct ledger *ledger, struct er
     if (!is_synced) {
         return true; /* the writer is the other thread's */
     }
-    watch->looked_ms = clock_monotonic_ms();
+    it->looked_ms = clock_monotonic_ms();
     rd_kafka_poll(it->writer.producer, 0); /* error events */
-    if (it->writer.gap.until > 0 && !watch_check_gap(it, err)) {
-        return false;
+    if (!topic_watch(it, &log)) {
+        ledger_pages_renew(ledger, false);
+        return true;
     }
-    if (watch_step(it, asks_end ? OFFSET_LOG_END : OFFSET_LOG_START,
-                   asks_end ? it->writer.next_offset : it->log_start)) {
-        const bool differs =
-            answer->error == RD_KAFKA_RESP_ERR_NO_ERROR && answer->offset != watch->expected;
-
-        if (differs && watch->kind == OFFSET_LOG_START) {
-            return topic_refuse_lost(it, "has lost its first records", err);
-        }
-        must_commit =
-            watch_finds_none(watch) || (differs && watch->expected == it->writer.next_offset);
+    if (log.from > it->log_start) {
+        return topic_refuse_lost(it, "has lost its first records", err);
     }
-    return ledger_pages_renew(ledger, must_commit, err);
+    /* Our last record has its marker behind it, which a busy job may not wait for. */
+    ledger_pages_renew(ledger, log.until != it->writer.last_offset + 2 &&
+                                   it->looked_ms - it->writer.acknowledged_ms >= LOOK_MS);
+    return true;
 }
 
 /* ---- beginning and end ---- */
@@ -281,9 +220,9 @@ bool ledger_topic_open(const struct config *config, const struct patience *patie
            ledger_file_lock(config->ledger_path, &it->file, err);
 }
 
-const struct ledger_file *ledger_topic_file(const struct ledger_topic *it)
+const struct ledger *ledger_topic_lock(const struct ledger_topic *it)
 {
-    return it == NULL ? NULL : it->file;
+    return it == NULL ? NULL : it->file.unopened;
 }
 
 bool ledger_topic_follow(struct ledger_topic *it, struct ledger *ledger, struct err *err)
@@ -307,7 +246,7 @@ void ledger_topic_close(struct ledger_topic *it)
     standby_leave(it);
     topic_disconnect(it);
     ledger_image_deinit(&it->image);
-    ledger_file_free(it->file);
+    ledger_close(it->file.unopened);
     free(it);
 }
 
@@ -331,7 +270,7 @@ void ledger_topic_weigh(struct ledger_topic *it, size_t input_bytes)
         return;
     }
     if (it->input_bytes == 0) {
-        it->first_bytes = ledger_topic_sent_bytes(it);
+        it->first_bytes = ledger_topic_sent_bytes(it); /* may be the whole ledger */
     }
     it->input_bytes += (int64_t)input_bytes;
     sent = ledger_topic_sent_bytes(it) - it->first_bytes;

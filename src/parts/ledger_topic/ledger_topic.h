@@ -1,10 +1,9 @@
 /* ledger.topic: Kafka keeps the ledger's pages, so any machine can take the job over. The topic
- * counts as the disk: a lost machine is a power failure. The rules are K1 to K13 in
- * protocol/README.md.
+ * counts as the disk: a lost machine is a power failure. protocol/README.md has the rules.
  *
  *     ledger_topic_open        the file's lock
  *     ledger_topic_take_over   standby ─► fence ─► the file is kept, or restored
- *     ledger_open              with ledger_topic_file as `locked`
+ *     ledger_open              with ledger_topic_lock as `locked`
  *     the guard                is this the job's ledger? (K7, the guard first)
  *     ledger_topic_follow      from now on each sync goes to the topic
  *     ledger_topic_step…
@@ -36,7 +35,7 @@ void ledger_topic_close(struct ledger_topic *it);
 MUST_CHECK bool ledger_topic_take_over(struct ledger_topic *it, bool stands_by, struct err *err);
 
 /* NULL if `it` is. */
-const struct ledger_file *ledger_topic_file(const struct ledger_topic *it);
+const struct ledger *ledger_topic_lock(const struct ledger_topic *it);
 
 /* The ledger's next commit sends the pages that the topic lacks, and each later one its own. */
 MUST_CHECK bool ledger_topic_follow(struct ledger_topic *it, struct ledger *ledger,
@@ -73,14 +72,11 @@ struct ledger_topic_look {
     bool restores;
 };
 
-/* Errors are those with which a start would be refused. `look_out->info` is filled even then. */
-MUST_CHECK bool ledger_topic_look(const struct config *config, const struct patience *patience,
-                                  struct ledger_topic_look *look_out, struct err *err);
-
 /* K11, the recovery tool. Unless the file at ledger.path is the job's newest ledger, this restores
  * that into a temporary folder, sets config->ledger_path, and says so on stderr. The folder goes
- * when the process ends. `may_be_old`: if the topic can't tell, a file that is there serves, with a
- * warning. Does nothing without the setting. */
-MUST_CHECK bool ledger_topic_read_copy(struct config *config, bool may_be_old, struct err *err);
+ * when the process ends. Errors are those with which a start would be refused. With `look_out` NULL
+ * they are only a warning if there is a file. Does nothing without the setting. */
+MUST_CHECK bool ledger_topic_read_copy(struct config *config, struct ledger_topic_look *look_out,
+                                       struct err *err);
 
 #endif

@@ -28,20 +28,9 @@ struct page_writer {
     rd_kafka_resp_err_t refusal;       /* of the first record that has failed */
     bool went_back;                    /* K9, the lost topic */
 
-    int64_t last_offset;    /* of our last record; −1 = none */
-    int64_t next_offset;    /* where our next one belongs; −1 = unknown */
-    struct offset_span gap; /* between our records: somebody else may have written there */
-    int failures;           /* of syncs, in a row; */
-    int timeouts;           /* … of these, so many were busy until their time was over */
-};
-
-/* The question that is asked now and then (K9, the lost topic). */
-struct topic_watch {
-    struct list_offsets *question; /* NULL = none is open */
-    struct listed_offset item;
-    enum offset_kind kind;
-    int64_t expected; /* the answer, if nothing was sent meanwhile */
-    int64_t asked_ms, looked_ms;
+    int64_t last_offset; /* of our last record; −1 = none */
+    int failures;        /* of syncs, in a row; */
+    int timeouts;        /* … of these, so many were busy until their time was over */
 };
 
 struct ledger_topic {
@@ -51,7 +40,7 @@ struct ledger_topic {
     rd_kafka_t *admin;
     struct topic_metadata *metadata;
     struct output_reader *reader; /* only while the topic is read */
-    struct ledger_file *file;     /* NULL = we only read */
+    struct ledger_file file;      /* zero if we only read */
 
     struct membership *membership;
     struct strlist subscription;
@@ -62,7 +51,7 @@ struct ledger_topic {
     int64_t log_start;         /* as the start has found it */
     struct ledger_replica replica;
     struct page_writer writer;
-    struct topic_watch watch;
+    int64_t looked_ms, asked_ms; /* CLOCK_MONOTONIC: of the watch */
 
     int64_t input_bytes; /* of all batches; −1 = the log has warned */
     int64_t first_bytes; /* that were sent before the first batch */
@@ -79,6 +68,9 @@ void topic_end_reading(struct ledger_topic *it);
 
 /* What brokers have last told of the topic. */
 const struct topic_info *topic_known(const struct ledger_topic *it);
+
+/* ERR_DECISION, with the command that grants the operation. Returns false. */
+bool topic_refuse_right(const struct ledger_topic *it, const char *operation, struct err *err);
 
 /* Asks until the topic is there, for `wait_ms` at most. It may still have no partition then. */
 MUST_CHECK bool topic_await(struct ledger_topic *it, int64_t wait_ms, struct err *err);

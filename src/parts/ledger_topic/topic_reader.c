@@ -40,7 +40,6 @@ void topic_end_reading(struct ledger_topic *it)
 void topic_disconnect(struct ledger_topic *it)
 {
     topic_end_reading(it);
-    list_offsets_free(it->watch.question);
     topic_metadata_free(it->metadata);
     client_free(it->admin, "ending the client that asks for ledger.topic");
     client_reaper_wait();
@@ -53,8 +52,7 @@ const struct topic_info *topic_known(const struct ledger_topic *it)
     return topic_metadata_find(it->metadata, it->name);
 }
 
-static bool topic_refuse_right(const struct ledger_topic *it, const char *operation,
-                               struct err *err)
+bool topic_refuse_right(const struct ledger_topic *it, const char *operation, struct err *err)
 {
     char *command = config_tools_grant(it->config, SIDE_INPUTS, operation, "topic", it->name);
 
@@ -116,7 +114,7 @@ bool topic_check(struct ledger_topic *it, struct err *err)
     if (info->rights_known && !info->may_read) {
         return topic_refuse_right(it, "Read", err);
     }
-    return it->file == NULL || !info->rights_known || info->may_write ||
+    return it->file.path == NULL || !info->rights_known || info->may_write ||
            topic_refuse_right(it, "Write", err);
 }
 

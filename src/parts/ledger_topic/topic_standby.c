@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "protocol/records.h"
+#include "config/config_tools.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -35,10 +35,10 @@ static char *standby_instance(const struct ledger_topic *it)
     char *text;
     uint64_t hash;
 
-    (void)statx(AT_FDCWD, ledger_file_lock_path(it->file), 0, STATX_INO | STATX_BTIME, &lock);
+    (void)statx(AT_FDCWD, it->file.lock_path, 0, STATX_INO | STATX_BTIME, &lock);
     (void)gethostname(host, sizeof(host) - 1);
-    text = mem_print("%s %s %llu %lld.%u", host, ledger_file_path(it->file), lock.stx_ino,
-                     lock.stx_btime.tv_sec, lock.stx_btime.tv_nsec);
+    text = mem_print("%s %s %llu %lld.%u", host, it->file.path, lock.stx_ino, lock.stx_btime.tv_sec,
+                     lock.stx_btime.tv_nsec);
     hash = bytes_fnv(0, (struct bytes){text, (int64_t)strlen(text)});
     free(text);
     return mem_print("disk-%016" PRIx64, hash);
@@ -69,7 +69,7 @@ bool standby_step(struct ledger_topic *it, struct err *err)
                err_set(err, ERR_LOCKED, err->cause,
                        "a clone of this machine runs the job, too. Stop the job here, delete %s, "
                        "and start it again",
-                       ledger_file_lock_path(it->file));
+                       it->file.lock_path);
     }
     change = membership_waiting(it->membership, &partitions, &count);
     if (change == MEMBERSHIP_SAME) {
@@ -83,10 +83,12 @@ static void standby_tell_outside(const struct ledger_topic *it, bool *is_told)
 {
     wait_tell_brokers("the group '%s' hasn't taken this process in", it->name);
     if (!*is_told) {
-        log_warning("%s; trying again. Brokers may be away. They also refuse a user who may not "
-                    "read that group, and a session.timeout.ms (%" PRId64
-                    ") below their group.min.session.timeout.ms",
-                    wait_reason(), it->config->session_timeout_ms);
+        char *command = config_tools_grant(it->config, SIDE_INPUTS, "Read", "group", it->name);
+
+        log_warning("%s; trying again. Brokers may be away, or refuse a session.timeout.ms of "
+                    "%" PRId64 ". Or the job's user lacks this ACL: %s",
+                    wait_reason(), it->config->session_timeout_ms, command);
+        free(command);
     }
     *is_told = true;
 }

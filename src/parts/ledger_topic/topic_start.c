@@ -12,11 +12,11 @@
 
 #include "base/clock.h"
 #include "base/log.h"
-#include "config/config_tools.h"
 #include "kafka/create_topic.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum { AGAIN_MS = 500 };
 
@@ -43,11 +43,11 @@ bool topic_judge(struct ledger_topic *it, const char *path, const struct ledger_
     const char *job = it->config->job_name;
     enum head_verdict verdict;
 
-    if (!ledger_file_look(path, job, NULL, local_out, err)) {
+    if (!ledger_file_look(path, job, false, local_out, err)) {
         return false;
     }
     if (checks && ledger_head_judge(head, local_out, job, it->name) == HEAD_KEEP &&
-        !ledger_file_look(path, job, &it->patience, local_out, err)) {
+        !ledger_file_look(path, job, true, local_out, err)) {
         return false;
     }
     verdict = ledger_head_judge(head, local_out, job, it->name);
@@ -99,7 +99,9 @@ static bool start_create_topic(struct ledger_topic *it, struct err *err)
 
     if (!create_topic(it->admin, &wanted, &it->patience, err) ||
         !topic_await(it, TOPIC_MISSING_MS, err)) {
-        return err_wrap(err, "ledger.topic");
+        return err->cause == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED
+                   ? topic_refuse_right(it, "Create", err)
+                   : err_wrap(err, "ledger.topic");
     }
     return topic_known(it)->partitions > 0 || topic_refuse_lost(it, "is gone", err);
 }
@@ -114,7 +116,7 @@ static bool start_look(struct ledger_topic *it, struct err *err)
     return topic_await(it, 0, err) &&
            (topic_known(it)->partitions > 0 || start_create_topic(it, err)) &&
            topic_check(it, err) && topic_read_tail(it, 0, &tail, &log, err) &&
-           topic_judge(it, ledger_file_path(it->file), &tail.head, false, &local, &restores, err);
+           topic_judge(it, it->file.path, &tail.head, false, &local, &restores, err);
 }
 
 /* Afterwards only this process can write, until another one fences. */
@@ -182,7 +184,8 @@ static void start_tell(const struct ledger_topic *it, const struct local_ledger 
         log_notice("the ledger is restored from ledger.topic '%s': batch %" PRId64 ", %" PRId64
                    " KiB in %" PRId64 " ms",
                    it->name, head->batch, (int64_t)head->pages * head->page_size / 1024, took_ms);
-    } else if (local->acknowledged > head->timeline.commits) {
+    } else if (strcmp(local->topic, it->name) == 0 &&
+               local->acknowledged > head->timeline.commits) {
         log_warning("ledger.topic '%s' lacks commits that it has had; this ledger fills it again",
                     it->name);
     }
@@ -195,7 +198,7 @@ static void start_tell(const struct ledger_topic *it, const struct local_ledger 
 
 bool ledger_topic_take_over(struct ledger_topic *it, bool stands_by, struct err *err)
 {
-    const char *path = ledger_file_path(it->file);
+    const char *path = it->file.path;
     struct ledger_restore *restore = NULL;
     struct local_ledger local;
     struct ledger_image tail;

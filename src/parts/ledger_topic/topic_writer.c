@@ -47,13 +47,8 @@ static void writer_note_report(rd_kafka_t *producer, const rd_kafka_message_t *m
         }
         return;
     }
-    if (writer->next_offset >= 0 && message->offset > writer->next_offset &&
-        writer->gap.until == 0) {
-        writer->gap = (struct offset_span){writer->last_offset + 1, message->offset};
-    }
     writer->went_back |= message->offset <= writer->last_offset;
     writer->last_offset = message->offset;
-    writer->next_offset = message->offset + 1;
     writer->acknowledged_ms = clock_monotonic_ms();
 }
 
@@ -84,7 +79,6 @@ bool writer_fence(struct ledger_topic *it, struct err *err)
     writer_close(writer);
     atomic_store(&writer->is_tainted, false);
     atomic_store(&writer->is_interrupted, false);
-    writer->next_offset = -1;
     if (!client_new(it->config, &options, &writer->producer, err)) {
         return false;
     }
@@ -118,9 +112,9 @@ static bool writer_may_go_on(struct ledger_topic *it, const struct patience *pat
         return topic_refuse_lost(it, "has lost its end, or was created again", err);
     }
     if (writer->refusal != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        return err_set(err, kind == ERR_DECISION || kind == ERR_CONTENT ? kind : ERR_PRODUCER,
-                       (int)writer->refusal, "a page was refused: %s",
-                       rd_kafka_err2str(writer->refusal));
+        return err_set(
+            err, kind == ERR_DECISION || kind == ERR_CONTENT ? ERR_DECISION : ERR_PRODUCER,
+            (int)writer->refusal, "a page was refused: %s", rd_kafka_err2str(writer->refusal));
     }
     if (now_ms - writer->begun_ms >= timeout_ms) {
         writer->timeouts += now_ms - writer->acknowledged_ms < timeout_ms / 4;
@@ -189,7 +183,6 @@ static bool writer_commit(struct ledger_topic *it, const struct patience *patien
             return false;
         }
     }
-    writer->next_offset++; /* its marker */
     return true;
 }
 

@@ -1,0 +1,417 @@
+"""With ledger.topic, any machine takes the job over. A machine is a folder with the job's settings.
+
+crash/test_machines.py has the campaign, and the brokers' faults.
+"""
+
+import base64
+import contextlib
+import json
+import re
+import shutil
+import signal
+import sqlite3
+import subprocess
+import time
+import urllib.request
+
+import pytest
+
+from job_status import LISTEN
+from recover import Answer, ledger_files, recover
+from service import Service, program
+from trouble import await_true
+
+TABLE = """CREATE TABLE IF NOT EXISTS tickets (n INTEGER, token TEXT);
+CREATE INDEX IF NOT EXISTS by_n ON tickets (n);
+INSERT INTO tickets SELECT value ->> 'n', hex(randomblob(8)) FROM batch;
+"""
+JOINED = "FROM batch JOIN tickets ON n = value ->> 'n';"
+SENDS = f"{TABLE}INSERT INTO output (value) SELECT json_array(n, token) {JOINED}"
+SESSION_S = 1.5
+
+
+def encoded(text):
+    return None if text is None else base64.b64encode(text.encode()).decode()
+
+
+class Machines:
+    """The SQL draws a token for each record. It goes to the table `tickets`, and to a topic or to PostgreSQL."""
+
+    def __init__(self, topics, folder, name, database=None):
+        self.topics, self.folder, self.database = topics, folder, database
+        self.input, self.output, self.pages = f"{name}-in", f"{name}-out", f"{name}-ledger"
+        self.sent, self.all = 0, []
+        self.sql = folder / "job.sql"
+        self.sql.write_text(f"{TABLE}INSERT INTO db.sold (n, token) SELECT n, token {JOINED}" if database else SENDS)
+        topics("create_topics", topics={self.input: {"partitions": 2}, self.output: {"partitions": 2}})
+        self.settings = {
+            "job.name": name, "bootstrap.servers": topics.bootstrap, "input.topics": self.input, "pipeline.sql": self.sql,
+            "ledger.topic": self.pages, "batch.interval.ms": 0, "session.timeout.ms": int(SESSION_S * 1000),
+            "heartbeat.interval.ms": 200, "recovery.settle.ms": 200,
+            **({"output.database": database.address} if database else
+               {"output.topic": self.output, "delivery.mode": "transactional"})}
+        if database:
+            database.run("CREATE TABLE sold (n integer, token text)")
+
+    def new(self, **more):
+        """A setting that is None is left out."""
+        settings = {name: value for name, value in {**self.settings, **more}.items() if value is not None}
+        self.all.append(Service(self.folder / str(len(self.all)), settings))
+        self.all[-1]._write_settings()
+        return self.all[-1]
+
+    def send(self, count=20):
+        self.topics("produce", records=[{"topic": self.input, "partition": n % 2, "value": encoded(json.dumps({"n": n}))}
+                                        for n in range(self.sent, self.sent + count)])
+        self.sent += count
+
+    def deliver(self, machine):
+        self.send()
+        assert machine.run("--until-end") == 0, machine.log()
+        return machine
+
+    def await_delivered(self, machine):
+        machine.await_log(r"\bready\b", 30)
+        self.send()
+        await_true("all is delivered", lambda: len(self.delivered()) >= self.sent)
+
+    def ends(self, topic):
+        return self.topics("ends", topics=[topic])[topic]
+
+    def delivered(self):
+        if self.database:
+            return sorted(map(tuple, self.database.rows("SELECT n, token FROM sold")))
+        to = {self.output: {partition: ends["stable"] for partition, ends in self.ends(self.output).items()}}
+        records = self.topics("fetch", to=to, isolation="read_committed")["records"]
+        return sorted(tuple(json.loads(base64.b64decode(record["value"]))) for record in records)
+
+    def assert_exact_on_a_new_machine(self):
+        machine = self.deliver(self.new())
+        table = sorted(query(machine, "SELECT n, token FROM tickets"))
+        assert [n for n, _ in table] == list(range(self.sent))
+        await_true("the output equals the table", lambda: self.delivered() == table)
+        assert query(machine, "PRAGMA integrity_check") == [("ok",)] and recover("verify", machine.file).code == 0
+        return machine
+
+    def write_pages(self, key, value):
+        self.topics("produce", records=[{"topic": self.pages, "partition": 0, "key": encoded(key), "value": encoded(value)}])
+
+    def create_pages(self, partitions=1, policy="compact"):
+        self.topics("create_topics", topics={self.pages: {"partitions": partitions, "configs": {"cleanup.policy": policy}}})
+
+    # ── what can happen to the topic ──
+
+    def deleted(self):
+        self.topics("delete_topics", topics=[self.pages])
+
+    def recreated(self):
+        self.deleted()
+        self.create_pages()
+
+    def cut(self):
+        self.topics("alter_configs", topic=self.pages, configs={"cleanup.policy": "compact,delete"})
+        self.topics("delete_records", before={self.pages: {0: self.ends(self.pages)["0"]["high"] - 5}})
+        self.topics("alter_configs", topic=self.pages, configs={"cleanup.policy": "compact"})
+
+    def holed(self):
+        self.write_pages("3", None)
+
+    def damaged(self):
+        self.write_pages("3", "x" * 4096)
+
+
+@pytest.fixture
+def machines(topics, tmp_path, name, request):
+    made = Machines(topics, tmp_path, name, request.getfixturevalue("database") if hasattr(request, "param") else None)
+    yield made
+    for machine in made.all:
+        machine.close()
+
+
+def query(machine, sql):
+    with contextlib.closing(sqlite3.connect(machine.ledger, timeout=30, isolation_level=None)) as ledger:
+        return [ledger.execute(each).fetchall() for each in sql.split(";")][-1]
+
+
+def refused(machine, code, words):
+    assert machine.run("--until-end") == code and words in machine.log(), machine.log()
+
+
+def moved_away(machine):
+    return len(list(machine.folder.glob("old-ledger.*/ledger.db")))
+
+
+def http(machine, path):
+    address = machine.await_log(r"HTTP at (http://[0-9.:]+)/")[1]
+    with urllib.request.urlopen(address + path, timeout=10) as answer:
+        return answer.read().decode()
+
+
+# ── a machine dies ──
+
+
+def die_at(machines, steps):
+    machines.deliver(machines.new())
+    for step in steps:
+        machines.send()
+        assert machines.new().run("--until-end", failpoint=f"{step}:kill") == -9, step
+    machines.assert_exact_on_a_new_machine()
+
+
+def test_a_machine_may_die_with_its_disk_at_each_step_of_a_batch(machines):
+    die_at(machines, ["start-after-ledger", "start-after-ask", "stage-after-commit", "transaction-before-commit",
+                      "transaction-after-commit", "settle-after-commit"])
+
+
+@pytest.mark.parametrize("machines", ["postgres"], indirect=True)
+def test_so_may_one_that_fills_postgres(machines):
+    die_at(machines, ["stage-after-commit", "database-before-commit", "database-after-commit", "settle-after-commit"])
+
+
+def test_a_standby_counts_as_ready_and_takes_over(machines):
+    first = machines.new().start()
+    machines.await_delivered(first)
+    standby = machines.new(**{"http.listen": LISTEN}).start(ready=False)
+    standby.await_log("standby: ")
+    await_true("it says so", lambda: re.search(r"(?m)^oncesink_standby\S* 1$", http(standby, "/metrics")))
+    assert "standby" in http(standby, "/readyz") and "batches_total" not in http(standby, "/metrics")
+    machines.await_delivered(first)
+    assert not standby.ledger.exists()
+    first.kill()
+    machines.await_delivered(standby)
+    await_true("it counts its pages", lambda: re.search(r"(?m)^oncesink_ledger_topic_sent_bytes_total\S* [1-9]",
+                                                        http(standby, "/metrics")))
+    standby.stop()
+    machines.assert_exact_on_a_new_machine()
+
+
+def test_neither_a_restart_nor_a_stop_waits_for_the_session_to_time_out(machines):
+    machines.settings.update({"session.timeout.ms": 300_000, "request.timeout.ms": 300_001})
+    first, standby = machines.new().start(), machines.new()
+    standby.start(ready=False).await_log("standby: ")
+    first.kill()
+    machines.await_delivered(first.start())
+    first.stop()
+    machines.await_delivered(standby)
+    first.start(ready=False).await_log("standby: ")
+    first.stop()
+    assert "error" not in first.log()
+
+
+@pytest.mark.parametrize("is_busy", [True, False])
+def test_a_frozen_machine_that_wakes_says_that_it_was_replaced(machines, is_busy):
+    first = machines.new().start()
+    machines.await_delivered(first)
+    first.signal(signal.SIGSTOP)
+    second = machines.new().start()
+    if is_busy:
+        machines.await_delivered(second)
+    first.signal(signal.SIGCONT)
+    assert first.wait() == 75 and "has taken the job over" in first.log() and "oncesink-recover" not in first.log()
+    machines.await_delivered(second)
+    second.stop()
+    machines.assert_exact_on_a_new_machine()
+
+
+@pytest.mark.parametrize("step", ["start-after-ledger", "start-after-ask", "transaction-after-init"])
+def test_a_machine_that_freezes_while_it_starts_leaves_the_job_to_the_next(machines, step):
+    machines.deliver(machines.new())
+    first = machines.new().start(ready=False, failpoint=f"{step}:stop")
+    first.await_log("failpoint")
+    second = machines.new().start()
+    machines.await_delivered(second)
+    first.signal(signal.SIGCONT)
+    assert first.wait() == 75 and "has taken the job over" in first.log(), first.log()
+    machines.await_delivered(second)
+    second.stop()
+    machines.assert_exact_on_a_new_machine()
+
+
+def test_a_run_to_the_end_is_no_standby(machines):
+    first = machines.new().start()
+    refused(machines.new(), 75, "another process runs the job")
+    machines.await_delivered(first)
+
+
+# ── whose ledger goes on ──
+
+
+def test_an_old_disk_a_backup_an_empty_ledger_and_a_damaged_one_are_moved_away(machines):
+    machine = machines.deliver(machines.new())
+    assert recover("backup", machine.file, machine.folder / "backup.db").code == 0
+    machines.deliver(machines.new())
+    machines.deliver(machine)
+
+    [path.unlink() for path in ledger_files(machine)]
+    shutil.copy(machine.folder / "backup.db", machine.ledger)
+    machines.deliver(machine)
+
+    [path.unlink() for path in ledger_files(machine)]
+    assert machine.run("--init") == 0
+    machines.deliver(machine)
+
+    (page,), = query(machine, "SELECT rootpage FROM sqlite_schema WHERE name = 'tickets'")
+    with machine.ledger.open("r+b") as file:
+        file.seek((page - 1) * 4096)
+        file.write(bytes(4096))
+    machines.deliver(machine)
+    assert moved_away(machine) == 4 and "there: 4" in machine.log()
+    machines.deliver(machine)
+    assert moved_away(machine) == 4
+    machines.assert_exact_on_a_new_machine()
+
+
+def test_a_job_adds_the_setting_and_drops_it_for_a_while(machines):
+    machine = machines.deliver(machines.new(**{"ledger.topic": None}))
+    for words in "another ledger", "the ledger is stale":
+        refused(machines.new(), 77, words)
+        machine.settings["ledger.topic"] = machines.pages
+        machines.deliver(machine)
+        machine = machines.assert_exact_on_a_new_machine()
+        del machine.settings["ledger.topic"]
+        machines.deliver(machine)
+
+
+def test_a_person_chooses_if_the_ledger_has_gone_on_with_another_topic(machines):
+    machine = machines.deliver(machines.new())
+    machine.settings["ledger.topic"] = f"{machines.pages}2"
+    machines.deliver(machine)
+    assert "lacks commits" not in machine.log()
+    machine.settings["ledger.topic"] = machines.pages
+    refused(machine, 77, "has batches that ledger.topic")
+    machine.settings["ledger.topic"] = machines.settings["ledger.topic"] = f"{machines.pages}3"
+    machines.deliver(machine)
+    machines.assert_exact_on_a_new_machine()
+
+
+def test_a_wrong_setting_fences_nobody(machines):
+    owner = machines.new().start()
+    machines.await_delivered(owner)
+    refused(machines.new(**{"job.name": "another"}), 78, "belongs to the job")
+    refused(machines.new(**{"delivery.mode": None}), 78, "needs delivery.mode = transactional")
+    (machines.folder / "typo.sql").write_text(SENDS.replace("SELECT json_array", "SELEC json_array"))
+    refused(machines.new(**{"pipeline.sql": machines.folder / "typo.sql"}), 78, "typo.sql")
+    no_ledger = machines.new()
+    no_ledger.ledger.write_text("a shopping list, " * 100)
+    refused(no_ledger, 65, "not an SQLite database")
+    machines.await_delivered(owner)
+    assert "replacing its producer" not in owner.log()
+
+
+def test_sql_may_read_a_table_that_only_the_ledger_has(machines):
+    machine = machines.deliver(machines.new())
+    query(machine, "CREATE TABLE allowed AS SELECT 1 AS one")
+    machines.sql.write_text(SENDS.replace("FROM batch;", "FROM batch, allowed;"))
+    machines.deliver(machine)
+    machines.assert_exact_on_a_new_machine()
+
+
+@pytest.mark.parametrize(("partitions", "policy", "words"), [
+    (2, "compact", "has 2 partitions"), (1, "compact,delete", "cleanup.policy"), (1, "compact", "is no part of a ledger")])
+def test_a_topic_that_is_meant_for_something_else_is_left_alone(machines, partitions, policy, words):
+    machines.create_pages(partitions, policy)
+    machines.write_pages("7", "a customer")
+    refused(machines.new(), 78, words)
+    assert machines.ends(machines.pages)["0"]["high"] == 1
+
+
+@pytest.mark.parametrize("settings", [
+    {"group.share": "true"}, {"ledger.topic": "a b"}, {"ledger.topic": "x", "transactional.id": "x"},
+    {"ledger.topic": "x", "group.id": "x"}, {"ledger.topic": "x", "input.topics": "x"},
+    {"ledger.topic": "x", "output.topic": "x"}, {"delivery.mode": None, "pipeline.sql": None},
+    {"delivery.mode": None, "output.bootstrap.servers": "127.0.0.1:1"}], ids=str)
+def test_settings_that_cannot_go_with_it_are_refused_before_the_start(machines, settings):
+    machine = machines.new(**settings)
+    assert machine.run("--check") == 78 and "ledger.topic" in machine.log(), machine.log()
+
+
+def test_a_pattern_does_not_choose_the_topic(machines):
+    machines.settings["input.topics"] = f"^{machines.settings['job.name']}-(in|ledger)$"
+    machines.deliver(machines.new())
+    machines.assert_exact_on_a_new_machine()
+
+
+# ── the topic is harmed ──
+
+
+@pytest.mark.parametrize("harm", ["deleted", "recreated", "cut", "holed", "damaged"])
+def test_only_the_newest_disk_fills_a_harmed_topic_again(machines, harm):
+    old, newest = machines.deliver(machines.new()), machines.deliver(machines.new())
+    getattr(machines, harm)()
+    for machine in machines.new(), old:
+        assert machine.run("--until-end") == 77 and moved_away(machine) == 0, machine.log()
+    machines.deliver(newest)
+    machines.assert_exact_on_a_new_machine()
+
+
+@pytest.mark.parametrize(("harm", "is_busy"), [("deleted", True), ("recreated", True), ("recreated", False), ("cut", False)])
+def test_a_running_job_ends_with_75_if_the_topic_loses_records(machines, harm, is_busy):
+    machine = machines.new().start()
+    machines.await_delivered(machine)
+    getattr(machines, harm)()
+    if is_busy:
+        machines.send()
+    assert machine.wait(30) == 75 and "fills it again" in machine.log(), machine.log()
+    machines.deliver(machine)
+    machines.assert_exact_on_a_new_machine()
+
+
+def test_a_ledger_that_does_not_fit_into_a_transaction_stops_the_job(machines):
+    machine = machines.deliver(machines.new(**{"client.id": machines.pages, "transaction.timeout.ms": 2000}))
+    query(machine, "CREATE TABLE ballast AS SELECT randomblob(60000000)")
+    machines.topics("quota", client=machines.pages, quota="producer_byte_rate", rate=2_000_000)
+    refused(machine, 78, "raise transaction.timeout.ms")
+
+
+# ── other programs ──
+
+
+def test_edits_reach_the_topic_and_an_idle_job_writes_nothing(machines):
+    machine = machines.deliver(machines.new())
+    query(machine, "CREATE TABLE notes AS SELECT 1; CREATE TABLE ballast AS SELECT randomblob(300000)")
+    query(machines.deliver(machine), "DROP TABLE ballast; PRAGMA journal_mode = DELETE; PRAGMA page_size = 16384; VACUUM")
+    machines.await_delivered(machine.start())
+    time.sleep(2)
+    idle = machines.ends(machines.pages)
+    time.sleep(4)
+    assert machines.ends(machines.pages) == idle
+    query(machine, "INSERT INTO notes VALUES (2); PRAGMA wal_checkpoint(TRUNCATE)")
+    await_true("the edit is sent", lambda: machines.ends(machines.pages)["0"]["stable"] > idle["0"]["stable"])
+    machine.kill()
+    assert query(machines.assert_exact_on_a_new_machine(), "SELECT count(*), page_size FROM notes, pragma_page_size") == [(2, 16384)]
+
+
+def test_an_edit_beside_a_stopped_job_is_lost_if_another_disk_starts_first(machines):
+    machine = machines.deliver(machines.new())
+    query(machine, "CREATE TABLE notes (n)")
+    machines.deliver(machines.new())
+    assert query(machines.deliver(machine), "SELECT name FROM sqlite_schema WHERE name = 'notes'") == []
+    assert moved_away(machine) == 1
+
+
+# ── the recovery tool ──
+
+
+def test_a_change_by_the_tool_outlives_its_machine(machines):
+    machines.deliver(machines.new())
+    machines.send()
+    skip = ("--to", f"{machines.input}[0]=20", "--to", f"{machines.input}[1]=20", "--reason", "test")
+    tool = machines.new()
+    assert recover("skip", tool.file, *skip, "--json").json()["lost"] == 20 and not tool.ledger.exists()
+    assert recover("skip", tool.file, *skip, "--yes").code == 0
+    machine = machines.deliver(machines.new())
+    assert sorted(n for n, in query(machine, "SELECT n FROM tickets")) == [*range(20), *range(40, 60)]
+
+
+def test_beside_a_running_job_the_tool_only_reads(machines):
+    owner, other = machines.new().start(), machines.new()
+    machines.await_delivered(owner)
+    changed = recover("restart-from-beginning", other.file, "--yes")
+    assert changed.code == 75 and "another process runs the job" in changed.complaint, changed
+    checked = Answer(subprocess.run([program(), "--check=brokers", other.file], capture_output=True, text=True, timeout=60))
+    assert checked.code == 0 and "will be restored from ledger.topic" in checked.text, checked
+    assert recover("backup", other.file, other.ledger).code == 0 and not list(other.folder.glob("ledger-copy.*"))
+    assert query(other, "SELECT count(*) FROM tickets") == [(20,)]
+    assert "a copy" not in recover("status", owner.file).complaint
+    machines.await_delivered(owner)
+    assert "replacing its producer" not in owner.log()
