@@ -101,8 +101,12 @@ static bool fill_ledger_topic(struct job *job, struct err *err)
         return true;
     }
     job_tasks_add_ledger_topic(job);
-    return ledger_topic_follow(job->ledger_topic, job->runtime.ledger, err) &&
-           ledger_pages_sync(job->runtime.ledger, err);
+    if (!ledger_topic_follow(job->ledger_topic, job->runtime.ledger, err) ||
+        !ledger_pages_sync(job->runtime.ledger, err)) {
+        return false;
+    }
+    log_notice("ledger.topic '%s' has this ledger", job->runtime.config->ledger_topic);
+    return true;
 }
 
 /* Partitions, the group's mark, topic ids, permissions. */

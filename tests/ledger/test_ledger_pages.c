@@ -186,6 +186,23 @@ static void the_replica_has_all_edits_whatever_others_checkpoint(void **state)
     free(copy.pages);
 }
 
+static void no_checkpoint_takes_the_frames_that_the_replica_lacks(void **state)
+{
+    struct copy copy;
+    struct ledger *ledger = with_copy(&copy);
+    bool is_synced;
+    struct err err;
+
+    (void)state;
+    commit_event(ledger, true);
+    tell(&place, "PRAGMA busy_timeout = 0; PRAGMA wal_checkpoint(TRUNCATE)");
+    must(ledger_synced(ledger, true, &is_synced, &err));
+    assert_copy_is_equal(&copy);
+    assert_true(ledger_empty_wal(ledger));
+    ledger_close(ledger);
+    free(copy.pages);
+}
+
 static void a_failed_send_is_repeated_or_fails_every_later_call(void **state)
 {
     struct copy copy;
@@ -259,6 +276,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(pages_that_are_not_the_heads_ledger_replace_no_file,
                                         place_setup, place_teardown),
         cmocka_unit_test_setup_teardown(only_a_later_incarnation_can_have_delivered_anothers_batch,
+                                        place_setup, place_teardown),
+        cmocka_unit_test_setup_teardown(no_checkpoint_takes_the_frames_that_the_replica_lacks,
                                         place_setup, place_teardown),
     };
 

@@ -2,6 +2,7 @@
 #include "parts/ledger_topic/ledger_topic_internal.h"
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "config/config_tools.h"
 #include "core/output_reader.h"
 #include "kafka/client_reaper.h"
@@ -203,11 +204,14 @@ bool topic_read(struct ledger_topic *it, struct offset_span span, struct ledger_
     }
     ok = output_reader_read(it->reader, &unread, 1, reading_take, &reading, &it->patience, err);
     wait_over();
-    if (!ok && !reading.has_failed && err->kind == ERR_DECISION) {
-        err->kind = ERR_LOCKED; /* its log has changed meanwhile */
-        return err_wrap(err, "ledger.topic");
+    if (ok || reading.has_failed) {
+        return ok;
     }
-    return ok;
+    log_debug("%s", err->text); /* it speaks of outputs */
+    return err_set(err, err->kind == ERR_DECISION ? ERR_LOCKED : err->kind, err->cause,
+                   "ledger.topic '%s' was not read to its end: %s", it->name,
+                   err->kind == ERR_STOPPED ? "asked to stop"
+                                            : "it has changed, or brokers are away; start again");
 }
 
 /* Brokers answer a commit before they write its marker. They may skip that (KAFKA-20734). */
