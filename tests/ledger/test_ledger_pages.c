@@ -147,12 +147,14 @@ static void a_commit_sends_only_its_pages_and_an_idle_ledger_none(void **state)
 /* K3, the pin; K4, other programs. They also act between a commit and its sync. */
 static void the_replica_has_all_edits_whatever_others_checkpoint(void **state)
 {
+    static const char UNWRITTEN_PAGES[] = "PRAGMA secure_delete = OFF; BEGIN; "
+                                          "INSERT INTO notes VALUES (0, randomblob(90000)); "
+                                          "DELETE FROM notes WHERE n = 0; COMMIT";
     static const char *const EDITS[] = {
         "INSERT INTO notes VALUES (7, randomblob(30000))",
         "UPDATE notes SET n = n + 1",
         "DELETE FROM notes WHERE rowid % 2",
-        "PRAGMA secure_delete = OFF; BEGIN; INSERT INTO notes VALUES (0, randomblob(90000)); "
-        "DELETE FROM notes WHERE n = 0; COMMIT",
+        UNWRITTEN_PAGES,
         "VACUUM",
         "PRAGMA busy_timeout = 0; PRAGMA wal_checkpoint(PASSIVE)",
         "PRAGMA busy_timeout = 0; PRAGMA wal_checkpoint(RESTART)",

@@ -149,7 +149,7 @@ static bool take_all(struct retrying *it,
     bool ok = true;
 
     for (size_t i = 0; i < inputs->count; i++) {
-        has_old |= it->old_until[i] > 0;
+        has_old |= retry_old_until(it, inputs->items[i].topic) > 0;
     }
     if (!has_old) {
         return take(it, &which, err);

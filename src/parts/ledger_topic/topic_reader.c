@@ -241,7 +241,7 @@ static bool topic_await_stable(struct ledger_topic *it, int64_t at_least, int64_
 bool topic_read_tail(struct ledger_topic *it, int64_t at_least, struct ledger_image *tail_out,
                      struct offset_span *log_out, struct err *err)
 {
-    struct offset_span log;
+    struct offset_span log = {0};
     struct offset_span span;
 
     if (!topic_await_stable(it, at_least, &log.until, err) ||
