@@ -29,6 +29,8 @@ PASS_ON = "INSERT INTO output (key, value) SELECT key, json(value) FROM batch;"
 TRANSACTIONAL = {"delivery.mode": "transactional"}
 MEMBER = {**TRANSACTIONAL, "group.share": "true", "group.leave.on.stop": "true", "session.timeout.ms": 2000,
           "heartbeat.interval.ms": 200}
+IN_TOPIC = {"ledger.topic": "{name}-ledger", "session.timeout.ms": 1500, "heartbeat.interval.ms": 200}
+KEEP = "CREATE TABLE IF NOT EXISTS t (n integer); INSERT INTO t SELECT value ->> 'n' FROM batch;"
 TABLE = {"output.table": "t"}
 PLAIN = "CREATE TABLE t (n integer);"
 BY_OFFSET = ("CREATE TABLE t (n integer, kafka_topic text, kafka_partition integer, kafka_offset bigint, "
@@ -49,6 +51,8 @@ KINDS = {
     "shared-mirror": MEMBER,
     "shared-sql": {**MEMBER, "sql": PASS_ON},
     "shared-postgres": {**MEMBER, **TABLE, "database": PLAIN},
+    "topic-sql": {**IN_TOPIC, **TRANSACTIONAL, "sql": KEEP + PASS_ON},
+    "topic-sqlite": {**IN_TOPIC, **TABLE, "sql": PLAIN},
 }
 OUTPUT_BYTES_MAX = 4000
 
@@ -89,7 +93,9 @@ class Day:
         settings = {name: value for name, value in settings.items() if value is not None}
         self.is_shared = "group.share" in settings
         self.isolation = "read_committed" if "delivery.mode" in settings else "read_uncommitted"
-        self.database = None
+        self.database = self.ledger_topic = None
+        if "ledger.topic" in settings:
+            self.ledger_topic = settings["ledger.topic"] = settings["ledger.topic"].format(name=name)
         folder.mkdir(parents=True, exist_ok=True)
         if "sql" in settings:
             (folder / "job.sql").write_text(settings.pop("sql"))
@@ -114,6 +120,8 @@ class Day:
         self.expired = set()    # in the input
         self.destroyed = set()  # an output or a table had them, and lost them
         self.forgotten = set()  # delivered, before a ledger or the group was lost
+        self.off_disk = set()   # the ledger's file had them, and is lost
+        self.topic_has_ledger = False
         self.lost, self.duplicated = Count("lost"), Count("duplicated")
         self.story = []
 
@@ -121,6 +129,7 @@ class Day:
         for service in self.services:
             service.close()
         self.topics("delete_topics", topics=list(filter(None, (self.input, self.errors, self.output))))
+        self._delete_ledger_topic()
         if self.database:
             self.database.server.admin.run(f'DROP DATABASE "{self.name}" WITH (FORCE); '
                                            f'DROP DATABASE IF EXISTS "{self.name}-backup"')
@@ -128,6 +137,10 @@ class Day:
     def _create(self, topic, partitions):
         configs = {"max.message.bytes": str(OUTPUT_BYTES_MAX)} if topic == self.output else {}
         self.topics("create_topics", topics={topic: {"partitions": partitions, "configs": configs}})
+
+    def _delete_ledger_topic(self):
+        if self.ledger_topic and self.ledger_topic in self.topics("list_topics")["topics"]:
+            self.topics("delete_topics", topics=[self.ledger_topic])
 
     # ── records ──
 
@@ -154,6 +167,9 @@ class Day:
             found = self.topics("fetch", to={self.output: {p: each[end] for p, each in ends.items()}},
                                 isolation=self.isolation)["records"]
             return [json.loads(base64.b64decode(record["value"]))["n"] for record in found]
+        return self.in_ledger()
+
+    def in_ledger(self):
         try:
             return [n for n, in self.service.rows("SELECT n FROM t")]
         except sqlite3.OperationalError:    # the ledger is lost, or the job has not yet made its table anew
@@ -194,6 +210,8 @@ class Day:
                 self.story.append("it begins as a new job")
                 self.lost.covered |= self.deleted | self.expired
         self.has_run = True
+        if codes[self.service] == 0:
+            self.off_disk, self.topic_has_ledger = set(), bool(self.ledger_topic)
         self._drop_volumes()
         return codes[self.service]
 
@@ -242,12 +260,23 @@ class Day:
         if self.database:
             self.database.back_up()
 
+    def _expose(self):
+        """With ledger.topic, a ledger is lost only if its file and its topic are."""
+        if not self.topic_has_ledger:
+            self.forgotten |= self.off_disk
+            self.destroyed |= self.off_disk if self.has_ledger_table else set()
+            self.off_disk = set()
+
     def lose_ledger(self):
-        delivered = set(self.got())
-        self.forgotten |= delivered
-        self.destroyed |= delivered if self.has_ledger_table else set()
+        self.off_disk |= set(self.got())
+        self._expose()
         for path in ledger_files(self.services[0]):
             path.unlink()
+
+    def delete_ledger_topic(self):
+        self._delete_ledger_topic()
+        self.topic_has_ledger = False
+        self._expose()
 
     def restore_ledger(self):
         self.lose_ledger()
