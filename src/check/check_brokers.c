@@ -503,7 +503,6 @@ static void say_untested(struct check *check, bool sends_rows)
 /* If a start would restore the ledger, all checks look at a copy of that. */
 static bool find_ledger(struct check *check, struct config *config, struct err *err)
 {
-    check->ledger_path = mem_text(config->ledger_path);
     if (!ledger_topic_read_copy(config, &check->topic_look, err)) {
         check->topic_fault = *err;
     }
@@ -527,7 +526,6 @@ bool check_open(struct check *check, struct config *config, bool sends_rows, FIL
 
 void check_close(struct check *check)
 {
-    free(check->ledger_path);
     for (enum side side = 0; side < SIDES; side++) {
         free(check->reach[side]);
     }

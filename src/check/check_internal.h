@@ -28,7 +28,6 @@ struct check {
     bool has_shared_offsets;             /* the database of a shared job has some */
     struct ledger_topic_look topic_look; /* with ledger.topic */
     struct err topic_fault;              /* why a start would refuse that; ERR_NONE = it wouldn't */
-    char *ledger_path;                   /* as it is set; the settings may lead to a copy */
     unsigned faults;
 };
 

@@ -67,7 +67,7 @@ static bool find_mark(const struct check *check, struct mark_text *mark_out, siz
 
 static void check_folder(struct check *check, bool is_new)
 {
-    char *path = mem_text(check->ledger_path);
+    char *path = mem_text(config_ledger_name(check->config));
     const char *folder = dirname(path);
     struct statvfs disk;
 
@@ -292,7 +292,7 @@ void check_ledger(struct check *check)
         check_fault(check, "%s", err.text);
         return;
     }
-    check_say(check, "ledger", check->ledger_path, "%shas settled batch %" PRId64,
+    check_say(check, "ledger", config_ledger_name(check->config), "%shas settled batch %" PRId64,
               check->topic_look.restores ? "will be restored from ledger.topic, which " : "",
               ledger_identity(ledger)->settled);
     if (has_run_alone && strcmp(mark.uuid, ledger_identity(ledger)->uuid) != 0) {

@@ -19,6 +19,7 @@
 #include "parts/reconfigure/reconfigure.h"
 #include "parts/until_end/until_end.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -85,19 +86,20 @@ static bool refuse_second(const struct job *job, struct err *err)
                    "%s; if several processes shall do the job: oncesink-sharing(7)", locked.text);
 }
 
-/* A standby with a typo would look ready until it is needed. It has no ledger yet, so a table that
- * the SQL only reads may be missing. */
+/* A standby with a typo would look ready until it is needed. It has no ledger yet, whose tables and
+ * indexes the SQL may need. So only errors count that no ledger would cure. */
 static bool check_sql_early(const struct config *config, struct err *err)
 {
     struct ledger *scratch = NULL;
     struct pipeline *pipeline = NULL;
-    const bool ok = config->pipeline_sql == NULL || config->output_table != NULL ||
+    const bool ok = config->pipeline_sql == NULL ||
                     (ledger_scratch_open("", config->job_name, false, &scratch, err) &&
                      pipeline_open(config, scratch, 0, &pipeline, err));
 
     pipeline_close(pipeline);
     ledger_close(scratch);
-    return ok || strstr(err->text, "no such table") != NULL;
+    return ok || (err->cause != ENOENT && strstr(err->text, "syntax error") == NULL &&
+                  strstr(err->text, "ledger.topic needs") == NULL);
 }
 
 /* This may take for ever. So the service counts as up, and its status tells what it does. A script

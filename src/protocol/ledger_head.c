@@ -98,7 +98,8 @@ static bool head_is_continued(const struct ledger_head *head, const struct local
     if (strcmp(local->timeline.id, head->timeline.id) == 0) {
         return local->timeline.commits >= head->timeline.commits;
     }
-    return strcmp(local->topic, topic) == 0 && local->acknowledged >= head->timeline.commits;
+    return strcmp(local->topic, topic) == 0 && local->acknowledged >= head->timeline.commits &&
+           local->batch >= head->batch;
 }
 
 enum head_verdict ledger_head_judge(const struct ledger_head *head,

@@ -10,6 +10,8 @@ enum {
     LEDGER_HEAD_FORMAT = 1,
     LEDGER_HEAD_JOB_SIZE = 256,
     LEDGER_HEAD_TEXT_SIZE = 512,
+    /* "NAME/ID": a topic that is created again may count its commits anew. */
+    TIMELINE_TOPIC_SIZE = TOPIC_NAME_MAX + 1 + TOPIC_ID_SIZE,
 };
 
 /* As in PostgreSQL, each process that takes over begins a timeline of its own. The count goes on
@@ -51,7 +53,7 @@ struct local_ledger {
 
     /* As of its last commit with ledger.topic: */
     struct timeline timeline;
-    char topic[TOPIC_NAME_MAX + 1];
+    char topic[TIMELINE_TOPIC_SIZE];
     int64_t acknowledged; /* the topic had this commit */
     int64_t timeline_batch;
 };
@@ -64,7 +66,7 @@ enum head_verdict {
     HEAD_CONFLICT,  /* each may have batches that the other lacks: a person chooses */
 };
 
-/* `job` and `topic`: job.name and ledger.topic. */
+/* `job`: job.name. `topic`: ledger.topic, with its id. */
 enum head_verdict ledger_head_judge(const struct ledger_head *head,
                                     const struct local_ledger *local, const char *job,
                                     const char *topic);

@@ -83,6 +83,8 @@ static void each_file_gets_the_verdict_of_its_row(void **state)
         {{LOCAL_SOUND, UUID, 5, {OTHER, 11}, "t", 10, 5}, HEAD_KEEP},
         {{LOCAL_SOUND, UUID, 9, {OTHER, 31}, "t", 30, 9}, HEAD_KEEP},
         {{LOCAL_SOUND, UUID, 6, {OTHER, 11}, "t", 9, 6}, HEAD_RESTORE},
+        /* Brokers tell no ids, and the topic was filled again from an older disk. */
+        {{LOCAL_SOUND, UUID, 4, {OTHER, 31}, "t", 30, 4}, HEAD_RESTORE},
         /* It has gone on without this topic. */
         {{LOCAL_SOUND, UUID, 6, {OTHER, 8}, "t", 7, 4}, HEAD_CONFLICT},
         {{LOCAL_SOUND, UUID, 5, {OTHER, 8}, "t", 7, 4}, HEAD_RESTORE},

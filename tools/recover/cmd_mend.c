@@ -177,7 +177,7 @@ static bool try_step(struct mending *it, const struct mend_step *step, struct er
 /* There is no ledger, or one that can't be used any more. */
 static bool rebuild_file(struct survey *survey, struct err *err)
 {
-    const char *path = survey->config->ledger_path;
+    const char *path = config_ledger_name(survey->config);
     char *what =
         survey->replaces_file ? ledger_file_advise_away(path) : command_line_absolute(path);
 
@@ -190,6 +190,10 @@ static bool rebuild_file(struct survey *survey, struct err *err)
                    what);
     }
     free(what);
+    if (survey->replaces_file && survey->config->ledger_topic != NULL && !survey->line.yes) {
+        answer_add(&survey->answer, "A start would restore it. So first set ledger.topic to a "
+                                    "topic that isn't there yet");
+    }
     if (!survey->stages_batches && !survey->line.yes) {
         answer_add(&survey->answer, "A backup in its place would keep the history, too: to use "
                                     "one, put it there, and call this again");

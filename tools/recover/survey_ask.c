@@ -9,6 +9,7 @@
 #include "kafka/group_members.h"
 #include "kafka/record_headers.h"
 #include "kafka/start_group.h"
+#include "ledger/ledger_pages.h"
 #include "recover/consumer_group.h"
 
 #include <inttypes.h>
@@ -300,9 +301,11 @@ bool survey_write_marks(struct survey *survey, const struct mark_text *mark, str
             to->metadata_size = strlen(text);
         }
     }
+    /* K2, the sync: the mark may name a start that only this disk knows. */
     ok = list->cnt == 0 ||
-         consumer_group_commit(survey->admin[SIDE_INPUTS], survey->config->group_id,
-                               &survey->patience, list, err);
+         ((survey->ledger_topic == NULL || ledger_pages_sync(survey->ledger, err)) &&
+          consumer_group_commit(survey->admin[SIDE_INPUTS], survey->config->group_id,
+                                &survey->patience, list, err));
     rd_kafka_topic_partition_list_destroy(list);
     return ok;
 }

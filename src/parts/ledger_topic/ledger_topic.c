@@ -213,8 +213,11 @@ bool ledger_topic_open(const struct config *config, const struct patience *patie
     it->config = config;
     it->name = config->ledger_topic;
     it->patience = *patience;
-    it->replica = (struct ledger_replica){
-        .send = writer_send, .mend = topic_mend, .wait = topic_wait, .arg = it, .topic = it->name};
+    it->replica = (struct ledger_replica){.send = writer_send,
+                                          .mend = topic_mend,
+                                          .wait = topic_wait,
+                                          .arg = it,
+                                          .topic = it->name_and_id};
     *topic_out = it;
     return ledger_draw_digits(it->replica.timeline.id, UUID_SIZE, err) &&
            ledger_file_lock(config->ledger_path, &it->file, err);

@@ -75,7 +75,8 @@ struct ledger_topic_look {
 /* K11, the recovery tool. Unless the file at ledger.path is the job's newest ledger, this restores
  * that into a temporary folder, sets config->ledger_path, and says so on stderr. The folder goes
  * when the process ends. Errors are those with which a start would be refused. With `look_out` NULL
- * they are only a warning if there is a file. Does nothing without the setting. */
+ * they are only a warning if there is a file that may be current. Does nothing without the
+ * setting. */
 MUST_CHECK bool ledger_topic_read_copy(struct config *config, struct ledger_topic_look *look_out,
                                        struct err *err);
 

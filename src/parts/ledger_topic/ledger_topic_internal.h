@@ -36,6 +36,7 @@ struct page_writer {
 struct ledger_topic {
     const struct config *config;
     const char *name; /* also of the standbys' group, and the transactional.id */
+    char name_and_id[TIMELINE_TOPIC_SIZE]; /* as of topic_check */
     struct patience patience;
     rd_kafka_t *admin;
     struct topic_metadata *metadata;

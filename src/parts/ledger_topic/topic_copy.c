@@ -69,6 +69,7 @@ static bool copy_restore(struct ledger_topic *it, const struct ledger_head *head
     struct ledger_restore *restore = NULL;
     bool ok;
 
+    it->patience.timeout_ms = PATIENCE_MS;
     ledger_image_init(&it->image, head, log.until);
     ok = ledger_restore_open(path, &restore, err) &&
          topic_read(it, log, &it->image, restore, err) &&
@@ -76,8 +77,10 @@ static bool copy_restore(struct ledger_topic *it, const struct ledger_head *head
          ledger_restore_finish(restore, head, err);
     ledger_restore_close(restore);
     ledger_image_deinit(&it->image);
-    free(ok ? config->ledger_path : path);
-    if (ok) {
+    if (!ok) {
+        free(path);
+    } else {
+        config->ledger_copy_of = config->ledger_path;
         config->ledger_path = path;
         fprintf(stderr,
                 "This reads a copy of the ledger from ledger.topic '%s', as of batch %" PRId64
@@ -90,7 +93,7 @@ static bool copy_restore(struct ledger_topic *it, const struct ledger_head *head
 bool ledger_topic_read_copy(struct config *config, struct ledger_topic_look *look_out,
                             struct err *err)
 {
-    const bool file_serves = look_out == NULL && access(config->ledger_path, F_OK) == 0;
+    bool file_serves = look_out == NULL && access(config->ledger_path, F_OK) == 0;
     struct ledger_topic it = {.config = config,
                               .name = config->ledger_topic,
                               .patience.timeout_ms = file_serves ? SHORT_PATIENCE_MS : PATIENCE_MS};
@@ -115,6 +118,7 @@ bool ledger_topic_read_copy(struct config *config, struct ledger_topic_look *loo
         look_out->info.topic = NULL;
     }
     topic_disconnect(&it);
+    file_serves &= !restores; /* it is known to be outdated */
     if (!ok && file_serves) {
         fprintf(stderr, "warning: this reads %s, which may not be the job's newest ledger: %s\n",
                 config->ledger_path, err->text);

@@ -8,6 +8,7 @@
 #include "kafka/client_reaper.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -99,6 +100,7 @@ bool topic_check(struct ledger_topic *it, struct err *err)
             return false;
         }
     }
+    snprintf(it->name_and_id, sizeof(it->name_and_id), "%s/%s", it->name, info->topic_id);
     if (info->partitions != 1) {
         return err_set(err, ERR_SETTINGS, 0,
                        "ledger.topic '%s' has %" PRId32 " partitions, and needs one. Name a topic "

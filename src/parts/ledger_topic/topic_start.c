@@ -46,11 +46,11 @@ bool topic_judge(struct ledger_topic *it, const char *path, const struct ledger_
     if (!ledger_file_look(path, job, false, local_out, err)) {
         return false;
     }
-    if (checks && ledger_head_judge(head, local_out, job, it->name) == HEAD_KEEP &&
+    if (checks && ledger_head_judge(head, local_out, job, it->name_and_id) == HEAD_KEEP &&
         !ledger_file_look(path, job, true, local_out, err)) {
         return false;
     }
-    verdict = ledger_head_judge(head, local_out, job, it->name);
+    verdict = ledger_head_judge(head, local_out, job, it->name_and_id);
     *restores_out = verdict == HEAD_RESTORE;
     switch (verdict) {
     case HEAD_KEEP:
@@ -184,7 +184,7 @@ static void start_tell(const struct ledger_topic *it, const struct local_ledger 
         log_notice("the ledger is restored from ledger.topic '%s': batch %" PRId64 ", %" PRId64
                    " KiB in %" PRId64 " ms",
                    it->name, head->batch, (int64_t)head->pages * head->page_size / 1024, took_ms);
-    } else if (strcmp(local->topic, it->name) == 0 &&
+    } else if (strcmp(local->topic, it->name_and_id) == 0 &&
                local->acknowledged > head->timeline.commits) {
         log_warning("ledger.topic '%s' lacks commits that it has had; this ledger fills it again",
                     it->name);

@@ -264,7 +264,6 @@ bool writer_send(void *arg, const struct ledger_changes *changes, struct err *er
     snprintf(sync.head.job, sizeof(sync.head.job), "%s", it->config->job_name);
     sync.pages = mem_array(changes->count + removed, sizeof(*sync.pages));
     sync.bytes = mem_zero(sync.head.page_size);
-    atomic_store(&it->writer.is_interrupted, false);
     ok = writer_begin(&it->writer, err) && sync_put_all(it, &sync, changes, err) &&
          writer_commit(it, NULL, err);
     if (ok) {

@@ -298,10 +298,12 @@ def test_a_wrong_setting_fences_nobody(machines):
     assert "replacing its producer" not in owner.log()
 
 
-def test_sql_may_read_a_table_that_only_the_ledger_has(machines):
+def test_sql_may_need_a_table_and_an_index_that_only_the_ledger_has(machines):
     machine = machines.deliver(machines.new())
     query(machine, "CREATE TABLE allowed AS SELECT 1 AS one")
-    machines.sql.write_text(SENDS.replace("FROM batch;", "FROM batch, allowed;"))
+    query(machine, "CREATE UNIQUE INDEX once ON tickets (n)")
+    machines.sql.write_text(SENDS.replace("FROM batch;", "FROM batch WHERE true ON CONFLICT (n) DO NOTHING;")
+                            .replace("FROM batch JOIN", "FROM allowed, batch JOIN"))
     machines.deliver(machine)
     machines.assert_exact_on_a_new_machine()
 
@@ -341,6 +343,28 @@ def test_only_the_newest_disk_fills_a_harmed_topic_again(machines, harm):
     for machine in machines.new(), old:
         assert machine.run("--until-end") == 77 and moved_away(machine) == 0, machine.log()
     machines.deliver(newest)
+    machines.assert_exact_on_a_new_machine()
+
+
+def test_a_disk_of_the_old_topic_does_not_replace_a_ledger_that_was_reconciled_since(machines):
+    older, newer = machines.deliver(machines.new()), machines.new()
+    for _ in range(3):
+        machines.deliver(newer)
+    machines.deleted()
+    assert recover("reconcile", older.file, "--yes").code == 0
+    machines.deliver(older)
+    delivered = len(machines.delivered())
+    machines.deliver(newer)
+    assert moved_away(newer) == 1 and len(machines.delivered()) <= delivered + 40
+    assert query(newer, "SELECT count(*), count(DISTINCT n) FROM tickets") == [(machines.sent, machines.sent)]
+
+
+def test_a_job_whose_file_is_deleted_restores_it(machines):
+    machine = machines.new().start()
+    machines.await_delivered(machine)
+    machine.ledger.unlink()
+    assert machine.wait() == 75 and "the next start restores it" in machine.log(), machine.log()
+    machines.deliver(machine)
     machines.assert_exact_on_a_new_machine()
 
 
@@ -401,6 +425,27 @@ def test_a_change_by_the_tool_outlives_its_machine(machines):
     assert recover("skip", tool.file, *skip, "--yes").code == 0
     machine = machines.deliver(machines.new())
     assert sorted(n for n, in query(machine, "SELECT n FROM tickets")) == [*range(20), *range(40, 60)]
+
+
+def test_another_machine_finishes_a_command_that_was_killed_after_its_marks(machines):
+    machine = machines.deliver(machines.new())
+    assert machine.run(failpoint="start-after-ledger:kill") == -9     # only this disk knows that start
+    machines.send()
+    skip = ("--to", f"{machines.input}[0]=20", "--reason", "test", "--yes")
+    assert recover("skip", machine.file, *skip, failpoint="skip-after-marks:kill").code == -9
+    done = recover("skip", machines.new().file, *skip)
+    assert done.code == 0, done
+    assert query(machines.deliver(machines.new()), "SELECT count(*) FROM tickets") == [(50,)]
+
+
+def test_the_tool_neither_takes_an_outdated_file_nor_names_its_copy(machines):
+    old = machines.deliver(machines.new())
+    machines.deliver(machines.new())
+    shown, rebuilt = recover("restart-from-beginning", old.file), recover("rebuild", old.file)
+    assert str(old.ledger) in shown.text and rebuilt.code == 64
+    assert "ledger-copy" not in shown.text + rebuilt.complaint
+    machines.holed()
+    assert recover("backup", old.file, old.folder / "backup.db").code == 77
 
 
 def test_beside_a_running_job_the_tool_only_reads(machines):
