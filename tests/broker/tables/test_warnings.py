@@ -1,0 +1,421 @@
+"""A real job says each warning of src/table/warning.c. If rows may be wrong, it reaches the metric, `status` and the page.
+
+A Job is one set of settings. Each of its causes has a topic and a table, named after the warning; "@" stands for that name.
+A cause comes twice, in two batches of one process. A new warning needs a Cause in a job whose settings suit it.
+"""
+
+import base64
+import contextlib
+import dataclasses
+import html
+import json
+import re
+import sqlite3
+import subprocess
+import time
+
+import pytest
+
+from changes import UNAVAILABLE
+from events import BIGINT, DOUBLE, INSTANT, INT, REAL, TEXT, Table, decimal, required, struct
+from job_status import LISTEN, address, get
+from manual import TOP
+from recover import recover
+from service import SLOWNESS, wait_until
+from shared_sql import POD, lose_ledger
+from sql_case import encoded
+
+ROWS = {found[1]: found.groups()[1:] for found in re.finditer(
+    r'\[WARN_(\w+)\]\s*=\s*\{\s*"([^"]+)",\s*WARNING_(\w+)_METRIC,\s*WARNING_(\w+)\s*\}', (TOP / "src/table/warning.c").read_text())}
+
+# It comes only in the process that upgrades a ledger of release 0.3.
+ELSEWHERE = {"TWO_KEY_FORMS": ("ledger/test_output_table_releases.c", "keys_in_the_forms_of_both_releases_are_warned_of_once")}
+
+
+@dataclasses.dataclass
+class Cause:
+    words: str                  # a regular expression for the message
+    columns: str | None         # None: the table is missing
+    records: list               # (KEY, VALUE), or (KEY, VALUE, HEADERS); bytes stay as they are
+    again: list | None = None   # the second time; None: the same records
+    before: tuple = ()          # records of an earlier batch
+    sql: str = ""               # runs after the table's creation
+    then: str = ""              # runs after the earlier batch
+    beside: str = ""            # a further topic, which gets the same records
+    partitions: int = 1
+
+
+@dataclasses.dataclass
+class Job:
+    settings: dict
+    causes: dict
+    in_ledger: bool = False
+    earlier: dict | None = None     # another process gets the earlier batch, with these settings changed; None removes one
+    between: object = None          # is called with the Run after the earlier batch
+    files: dict = dataclasses.field(default_factory=dict)
+
+
+def table(**settings):
+    return {f"output.table.{name.replace('_', '.')}": value for name, value in settings.items()}
+
+
+def value(**fields):
+    return [(None, fields)]
+
+
+def event(op, after, before=None, **source):
+    """Debezium's, without a schema."""
+    return {"op": op, "before": before, "after": after, "source": {"connector": "postgresql", "ts_ms": 5, **source}}
+
+
+def typed(**fields):
+    """NAME=(SCHEMA, VALUE), in Kafka Connect's envelope."""
+    return [(None, {"schema": struct({name: each[0] for name, each in fields.items()}),
+                    "payload": {name: each[1] for name, each in fields.items()}})]
+
+
+def retry_without_the_records(run):
+    run.case.service.stop()
+    run.case.topics("delete_records", before={topic: {0: 2} for topic in run.case.inputs})
+    assert "done: " in recover("retry", run.case.service.file, "--yes").text
+
+
+def as_if_release_0_6_had_written(run):
+    run.execute("UPDATE oncesink_job SET offsets = offsets - 'partitioned_key'")
+    lose_ledger(run.case.service)
+
+
+def as_if_release_0_3_had_written(run):
+    """What an upgrade notes in the ledger (ledger_origin.c)."""
+    run.execute("UPDATE oncesink_ledger SET origin = 19; INSERT INTO oncesink_old_table (in_database, name) VALUES (0, 'shared_table')")
+
+
+ID, ONE = "id int PRIMARY KEY", {"id": 1}
+LONG = "x" * 63
+CREATE = {"output.create.tables": "true", "output.create.columns": "true"}
+LISTS, MAILS = Table(v={"type": "array", "items": REAL}), Table(mail=required(TEXT))
+NARROW, WIDE = Table(v=INT), Table(v=BIGINT)
+OLD = NARROW.event(1, 1)        # earlier in the source than all other events
+BINLOG = {"connector": "mysql", "file": "bin.01", "snapshot": "false"}
+AVRO = json.dumps([{"type": "record", "name": name, "fields": [{"name": "a", "type": kind}]} for name, kind in {
+    "Paid": "string", "Sent": "string", "Moved": [{"type": "enum", "name": side, "symbols": ["X"]} for side in ("In", "Out")]}.items()])
+PAID, SENT, MOVED, PAID_IN_LATIN_1 = b"\0\2x", b"\2\2x", b"\4\0\0", b"\0\2\xe4"
+PROTO = """syntax = "proto3";
+message Envelope { Row after = 1; Source source = 2; string op = 3; }
+message Row { int32 a = 1; }
+message Source { string connector = 1; }"""
+ENVELOPE = b"\x0a\2\x08\1" b"\x12\x0c\x0a\x0apostgresql" b"\x1a\1c"
+
+DEFAULTS = Job({}, {
+    "DRIFT": Cause("@.*new fields are required", f"{ID}, v int, w int", [Table(v=INT, w=required(INT)).event(2, 2, 2)], before=[OLD]),
+    "ERASED_VALUE": Cause("@: an update's null erases", f"{ID}, v real[]", [LISTS.event(1, None, op="u")], [LISTS.event(2, None, op="u")],
+                          before=[LISTS.event(n, list(range(100))) for n in (1, 2)]),
+    "UNKNOWN_OLD_KEY": Cause("@: the table's key has the column day", "id int, day int, PRIMARY KEY (id, day)",
+                             [(ONE, event("u", {"id": 1, "day": 1}))]),
+    "ZERO_KEY": Cause("@: a delete's key has zero", f"{ID}, v int", [NARROW.event(0, 5, op="d")]),
+    "UPDATE_WITHOUT_ROW": Cause("@: an update has found no row", f"{ID}, mail text", [MAILS.event(1, "a", op="u")], [MAILS.event(2, "b", op="u")]),
+    "REPEATED_KEY_CHANGE": Cause("@: Debezium has repeated a change of a primary key", f"{ID}, body text", [
+        ({"id": 2}, event("d", None, {"id": 2}, lsn=30)),
+        ({"id": 2}, event("c", {"id": 2, "body": UNAVAILABLE}, lsn=20), {"__debezium.oldkey": ONE})]),
+    "UNKNOWN_ENVELOPE": Cause("@: the job doesn't read Maxwell's", "type text", value(data=ONE, database="d", table="t", type="delete", ts=1)),
+    "SURPLUS_KEY_FIELD": Cause("@: a record's key has the field b", ID, [({"id": 1, "b": 2}, ONE)]),
+    "CONTRADICTED_KEY": Cause("@: a record's key is 2, but", ID, [("2", ONE)]),
+    "SERIAL_KEY": Cause("@: records with the same key take", "id serial PRIMARY KEY, a int", [("7", {"a": 1})] * 2),
+    "CHANGE_AS_NEW_ROW": Cause("@: an update or a delete became a new row", "id int", [(ONE, event("u", ONE))]),
+    "SKIPPED_TOMBSTONES": Cause(r"@: \d+ tombstones are skipped", "id int, day int, PRIMARY KEY (id, day)", [(ONE, None)], [(ONE, None)] * 10),
+    "CUT_VALUES": Cause("@: .*values are rounded or truncated", "a real", typed(a=(DOUBLE, 0.1))),
+    "REFUSED_NULL": Cause("@: .*To keep nulls from now on", "a int NOT NULL DEFAULT 1", [(None, event("c", {"a": None}))]),
+    "JSON_IN_STRING": Cause("@: .*gets a string with JSON in it", "a jsonb", value(a='{"b":1}')),
+    "BASE64_DECIMAL": Cause("@: .*may be a decimal in base64", "a numeric", [(None, event("c", {"a": "1234"}))]),
+    "UNKNOWN_ENCODING": Cause("@: .*in an unknown encoding", "a bytea", [(None, event("c", {"a": "deadbeef"}))]),
+    "DECIMAL_AS_BYTES": Cause("@: .*gets a decimal's bytes", "a bytea", typed(a=(decimal(5, 2046), "AQ=="))),
+    "DROPPED_ZONE": Cause("@: the column a has no time zone", "a timestamp", value(a="2026-12-24T08:00-04:00")),
+    "MISSING_ZONE": Cause("@: .*which has no zone", "a timestamptz", value(a="2026-12-24 08:00:00")),
+    "UNKNOWN_UNIT": Cause("@: .*its unit may be another one", "a timestamp", value(a=1798119900)),
+    "NUMBER_AS_TIME": Cause("@: .*which PostgreSQL reads as seconds", "a interval", value(a=5)),
+    "TRUNCATED_NAME": Cause("@: .*shares the column", f"{LONG} int", [(None, {f"{LONG}{end}": 1}) for end in "ab"]),
+    "FIELD_TWICE": Cause("@: a record has the same field twice", "a int", [(None, '{"a":1,"a":2}')]),
+    "RESERVED_NAME": Cause("@: .*gets a part of the record itself", "kafka_offset bigint", value(kafka_offset=7)),
+    "BOOLEAN_DELETED": Cause("@: a boolean __deleted deletes no row", ID, [(ONE, {"__deleted": True})]),
+    "SPARED_ROWS": Cause("@: a truncate has left the rows", f"{ID}, kafka_topic text", [(None, event("t", None))],
+                         sql="INSERT INTO @ VALUES (1, 'another')"),
+    "ROW_SECURITY": Cause("@ has row security", ID, [(ONE, ONE)],
+                          sql="ALTER TABLE @ ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY; CREATE POLICY p ON @ USING (id > 0)"),
+    "PARTITION_AND_PARENT": Cause("@ is a part of whole", "id int", value(id=1), beside="whole",
+                                  sql="CREATE TABLE whole (id int) PARTITION BY LIST (id); ALTER TABLE whole ATTACH PARTITION @ DEFAULT"),
+    "CASCADE": Cause("a delete in parent cascades to \"?@", ID, [(ONE, event("c", ONE))], beside="parent",
+                     sql=f"CREATE TABLE parent ({ID}); ALTER TABLE @ ADD FOREIGN KEY (id) REFERENCES parent ON DELETE CASCADE"),
+    "TRIGGER": Cause("@\"? has a row trigger", ID, [(ONE, event("c", ONE))],
+                     sql="""CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN new; END';
+                            CREATE TRIGGER f BEFORE INSERT ON @ FOR EACH ROW EXECUTE FUNCTION f()"""),
+    "NEW_FIELD": Cause("@ has no column for these new fields", "a int", value(a=1, b=2), before=value(a=1)),
+    "IMPOSSIBLE_COLUMN": Cause("@ can't have a column for these fields", "a int", value(a=1, xmin=2)),
+    "MISSPELT_COLUMN": Cause("columns of @ stay empty", "a int, shopid int", value(a=1, shopId=2)),
+    "FALSE_SCHEMA": Cause("@: .*its field schema is left out", "a int", value(schema="v1", payload={"a": 1})),
+    "MISSING_FIELD": Cause("@: a record has no field for the column a", f"{ID}, a int", [("1", ONE)], [("2", {"id": 2})],
+                           before=[(key, {"a": 1}) for key in "12"]),
+    "NULL_AS_DEFAULT": Cause("@: a null became the default", "a int DEFAULT 1", value(a=None)),
+    "PLACEHOLDER": Cause("@: .*placeholder for a large value, as each record", "a text", [(None, event("c", {"a": UNAVAILABLE}))]),
+    "CUT_TIME": Cause("@: .*keeps only a part of", "a date", value(a="2026-12-24T08:00:00")),
+    "COLUMN_TOO_NARROW": Cause("@ can't take all values", f"{ID}, v int", [WIDE.event(2, 2)], [WIDE.event(3, 1 << 40)], before=[OLD]),
+    "EMPTY_COLUMNS": Cause("columns of @ stay empty", "price int", value(name="x")),
+})
+
+JOBS = {
+    "defaults": DEFAULTS,
+    "shared": dataclasses.replace(DEFAULTS, settings=POD),
+    "copy": Job(table(key="key", key_fields="partial_key.id, merged_rows.id", exclude="reset_column.own", rename="mixed_fields.a:b",
+                      nul="replace"), {
+        "REPEATED_EVENTS": Cause("@: Debezium seems to repeat", "id int", [(None, event("c", ONE, pos=pos, **BINLOG)) for pos in (9, 4)]),
+        "PARTIAL_KEY": Cause("@: a changed key may lose its row", ID,
+                             [({"id": 1, "b": 1}, event("d", None, ONE), {"__debezium.newkey": {"id": 1, "b": 2}})], partitions=2),
+        "MERGED_ROWS": Cause("@: .*Rows that differ only there become one", ID, [({"id": 1, "b": 1}, event("c", ONE))]),
+        "RESET_COLUMN": Cause("@: .*the default in the excluded column own", "id int, own int", [(None, event("u", ONE, ONE))],
+                              before=[(None, event("c", ONE))]),
+        "MIXED_FIELDS": Cause("@: the mapping mixes the field", f"{ID}, b int", [(ONE, {"a": 1}), (ONE, {"b": 2})]),
+        "CHOSEN_KEY": Cause("@: a record's key is 2, but", ID, [("2", ONE)]),
+        "REPLACED_NUL": Cause(r"@: the column a gets U\+FFFD", f"{ID}, a text", [(ONE, {"a": "\0"})]),
+        "NULL_IN_NEW_KEY": Cause("@: the new key needs the column v in older rows", f"{ID}, v int",
+                                 [Table(key=("id", "v"), v=required(INT)).event(2, 2)], before=[OLD]),
+    }),
+    "creating": Job(CREATE | {"output.alter.columns": "true"}, earlier={}, causes={
+        "GUESSED_TYPE": Cause("@: .*may be guessed from earlier values", None, value(zip="01067"), before=value(zip=10115)),
+        "MERGED_RECORDS": Cause("@ keeps only the latest record", None, [(ONE, {"a": 1})]),
+        "TABLE_GONE": Cause("the table @ is gone", None, value(a=1), before=value(a=1), then="DROP TABLE @"),
+        "LATE_TABLE": Cause("the table @ is new and empty", None, [(ONE, ONE)], before=[(ONE, ONE)], then="DROP TABLE @"),
+        "NUMBER_AS_TEXT": Cause("@: .*a number or a boolean as text", None, value(a=5), before=value(a="five")),
+        "GUESSED_COLUMNS": Cause("@: .*new columns are guessed", None, [(ONE, event("c", ONE))]),
+        "REFUSED_ALTER": Cause("@ stays as it is", f"{ID}, v int", [WIDE.event(1, 1)], sql="CREATE VIEW report AS SELECT v FROM @"),
+        "DROPPED_KEYS": Cause("@ doesn't get the records' keys", None, [("k", {"a": 1})]),
+        "SIMILAR_TABLE": Cause("created the table @ beside", None, value(a=1), sql='CREATE TABLE "SimilarTable" (a int)'),
+    }),
+    "version": Job(table(key="key", version="v", types="debezium", include="text_version.v, unlikely_time.a, nothing"), {
+        "TEXT_VERSION": Cause("@: .*are compared as text", f"{ID}, v text", [(ONE, {"v": "9"})]),
+        "UNLIKELY_TIME": Cause("@: .*gives an unlikely time", f"{ID}, v int, a timestamp(3)", [(ONE, {"v": 1, "a": 1798119900000000})]),
+        "UNUSED_ENTRY": Cause("nothing has matched no field", f"{ID}, v int", [(ONE, {"v": 1})]),
+    }),
+    "ignoring": Job(table(upsert="ignore", include="duplicates_stay.a"), {
+        "DUPLICATES_STAY": Cause("@: .*leaves no duplicate out", "a int", value(a=1)),
+        "ONLY_KEY": Cause("names no column of @", f"{ID}, b int", [(ONE, {"b": 1})]),
+    }),
+    "no match": Job(table(match="other-(.*)") | {"output.table": "{1}"} | CREATE, {
+        "NO_MATCH": Cause("output.table.match fits no topic", None, value(a=1)),
+    }),
+    "after a JDBC sink": Job(table(key="none", upsert="merge", deletes="mark"), {
+        "ROW_OF_NULLS": Cause("@: .*became a row of NULLs", "id int, kafka_deleted boolean", [(ONE, None)]),
+        "GENERATED_COLUMN": Cause("@: .*values for it are lost", "id int GENERATED ALWAYS AS IDENTITY, kafka_deleted boolean", value(id=7)),
+    }),
+    "as a JDBC sink": Job(table(rules="jdbc", key="none") | CREATE, {
+        "MISSED_DEFAULT": Cause("@: the new column b is NULL in the older rows", "a int", typed(a=(INT, 1), b=(INT | {"default": 5}, 1))),
+        "KEPT_NULL": Cause("@: a null stays NULL", "a int", typed(a=(INT | {"default": 5}, None))),
+    }),
+    "SQLite": Job(CREATE, in_ledger=True, earlier={}, causes={
+        "TIME_SPELLING": Cause("@: .*another spelling of that time", "id int, at text PRIMARY KEY",
+                               [Table(key=("at",), at=required(INSTANT)).event(1, "2026-12-24T10:00:00.120Z", mysql="shop")]),
+        "LATE_LEDGER_TABLE": Cause("the table @ is new and empty", None, [(ONE, ONE)], before=[(ONE, ONE)], then="DROP TABLE @"),
+        "DECIMAL_AS_TEXT": Cause("@ has these numbers as text", None, typed(a=(decimal(9, 2), "B88="))),
+    }),
+    "SQLite without creating": Job({"output.table": "t", "output.table.key": "key", "pipeline.sql": "t.sql"}, in_ledger=True,
+                                   files={"t.sql": f"CREATE TABLE meant ({ID});"}, causes={
+        "UNUSED_TABLE": Cause("is output.table = meant meant", None, []),
+        "TABLE_WITHOUT_KEY": Cause("t is created with only the kafka_ columns", None, value(a=1)),
+    }),
+    "Avro": Job(table(rules="append") | CREATE | {"value.format": "avro:a.avsc"}, files={"a.avsc": AVRO}, earlier={"value.format": None}, causes={
+        "UNKNOWN_EVENT_TYPE": Cause("@ doesn't tell the types of its events", "a text", [(None, PAID), (None, SENT)]),
+        "UNKNOWN_BRANCH": Cause("has the branches In and Out", None, [(None, MOVED)]),
+        "LATER_FORMAT": Cause("value.format is new, but the rows", None, [], before=[(None, SENT)]),
+        "RAW_VALUE": Cause("@: .*kafka_raw has the whole value", "a int", [(None, PAID)]),
+        "INVALID_UTF8": Cause("bytes that aren't UTF-8", None, [(None, PAID_IN_LATIN_1)]),
+        "DROPPED_HEADERS": Cause("@ doesn't get the records' headers", None, [(None, PAID, {"ce_type": "Paid"})]),
+    }),
+    "Protobuf": Job({"value.format": "protobuf:a.proto"}, files={"a.proto": PROTO}, causes={
+        "LOST_TYPES": Cause("@: .*have lost the types", "a int", [(None, ENVELOPE)]),
+        "UNKNOWN_FIELD": Cause("the field number 9", "a int", [(None, ENVELOPE + b"\x48\1")]),
+    }),
+    "SQL": Job({"output.table": None, "pipeline.sql": "a.sql", "value.format": "protobuf:a.proto"}, files={"a.proto": PROTO, "a.sql": """
+            INSERT INTO db.sql_null_as_default (id, a, oncesink_deletes) SELECT offset, NULL, false FROM batch WHERE topic GLOB '*default';
+            INSERT INTO db.sql_placeholder (id, a) SELECT offset, key FROM batch WHERE topic GLOB '*placeholder';"""}, causes={
+        "SQL_NULL_AS_DEFAULT": Cause("@: a NULL became the default", f"{ID}, a int DEFAULT 1", [(None, ENVELOPE)]),
+        "SQL_PLACEHOLDER": Cause("@: .*placeholder for a large value, as no row", f"{ID}, a text", [(UNAVAILABLE, ENVELOPE)]),
+        "UNKNOWN_FIELD": Cause("the field number 9", None, [(None, ENVELOPE + b"\x48\1")]),
+    }),
+    "SQL to a topic": Job({"output.table": None, "pipeline.sql": "a.sql", "value.format": "protobuf:a.proto", "output.create.topics": "true",
+                           "on.bad.record": None}, in_ledger=True, files={"a.proto": PROTO, "a.sql": "INSERT INTO output (value) SELECT value FROM batch;"}, causes={
+        "UNKNOWN_FIELD": Cause("the field number 9", None, [(None, ENVELOPE + b"\x48\1")]),
+    }),
+
+    # These have no further record: the warning of a start must not wait for one.
+    "other settings": Job(CREATE | {"key.format": "string"}, earlier={"key.format": None, "output.table.exclude": "pin"}, causes={
+        "KEY_FORMAT": Cause("filled without key.format = string", None, [], before=[("k", {"a": 1})]),
+        "LOST_EXCLUSION": Cause("left out by output.table.exclude = pin", None, [], before=value(a=1, pin=2)),
+    }),
+    "other table": Job(CREATE, earlier={"output.table": "old"}, causes={
+        "OTHER_TABLE": Cause("output.table differs from the last start's", None, [], before=value(a=1)),
+    }),
+    "SQLite at a start": Job(CREATE, in_ledger=True, earlier={"output.table": "old"}, causes={
+        "OTHER_TABLE": Cause("output.table differs from the last start's", None, [], before=value(a=1)),
+    }),
+    "other job": Job(table(key="none"), earlier={"job.name": "first-try", "ledger.path": "first.db"}, causes={
+        "WRITTEN_TWICE": Cause("rows may be written twice: job 'first-try'", "a int", [], before=value(a=1)),
+    }),
+
+    "router": Job(CREATE | {"output.table": "{1}{2}", "output.table.match": r".*\.(moved|joined_topics)(_topic)?.*"},
+                  earlier={"output.table": "{1}"}, causes={
+        "MOVED_TOPIC": Cause("now fills @. Its earlier rows stay in moved", None, value(a=1), before=value(a=1), beside="moved"),
+        "JOINED_TOPICS": Cause("joins the topics .* in the same table, @", None, value(a=1), beside="joined_topics_2"),
+    }),
+    "retry": Job({}, between=retry_without_the_records, causes={
+        "EXPIRED_RETRY": Cause("@: the topic no longer has a retried event", f"{ID} CONSTRAINT refuses CHECK (false)", [],
+                               before=[({"id": n}, event("c", {"id": n})) for n in (1, 2)], then="ALTER TABLE @ DROP CONSTRAINT refuses"),
+        "MARKED_ROW_STAYS": Cause("@: the topic no longer has a retried record", f"{ID} CONSTRAINT refuses CHECK (false), kafka_deleted boolean", [],
+                                  before=[({"id": n}, {"id": n}) for n in (1, 2)], then="ALTER TABLE @ DROP CONSTRAINT refuses"),
+    }),
+    "after release 0.6": Job(POD | table(key="key"), earlier={}, between=as_if_release_0_6_had_written, causes={
+        "UNKNOWN_PARTITIONED_KEY": Cause(
+            "@: nothing tells whether release 0.4 or 0.5", None, [(ONE, event("u", {"id": 1, "day": 2}))], before=[(ONE, event("c", {"id": 1, "day": 1}))],
+            sql="CREATE TABLE @ (id int, day int, PRIMARY KEY (id, day)) PARTITION BY LIST (day); CREATE TABLE days PARTITION OF @ DEFAULT"),
+    }),
+    "after release 0.3": Job({}, in_ledger=True, earlier={"input.topics": "^NAME-.*shared_table$"}, between=as_if_release_0_3_had_written, causes={
+        "SHARED_TABLE": Cause("gives the topics .* the same table, @", None, value(a=1), before=value(a=1), beside="SHARED_TABLE"),
+    }),
+}
+
+
+class Run:
+    """Plays a Job. Its process still runs afterwards."""
+
+    def __init__(self, job, new_case, database):
+        self.job, self.database = job, database
+        self.causes = {warning.lower(): cause for warning, cause in job.causes.items()}
+        self.ends = {}      # of the topics that have records
+        self.case = new_case({f"db.public.{name}": cause.partitions
+                              for own, cause in self.causes.items() for name in (own, cause.beside) if name})
+        service = self.case.service
+        for name, text in job.files.items():
+            (service.folder / name).write_text(text)
+        service.settings |= {"output.table": "{table}", "on.bad.record": "keep", "http.listen": LISTEN, "recovery.settle.ms": 200}
+        self.change({"error.topic": None, **job.settings})
+        self.prepare()
+        self.play()
+
+    def change(self, settings):
+        changed = self.case.service.settings | {name: text and str(text).replace("NAME", self.case.name) for name, text in settings.items()}
+        self.case.service.settings = {name: text for name, text in changed.items() if text is not None}
+
+    def execute(self, sql):
+        if self.job.in_ledger:
+            with contextlib.closing(sqlite3.connect(self.case.service.ledger)) as ledger:
+                ledger.executescript(sql)
+        else:
+            self.database.run(f"SET ROLE {self.database.name}; {sql}")
+
+    def prepare(self):
+        """The job's role is no superuser, so row security holds for it."""
+        sql = "".join((f"CREATE TABLE @ ({cause.columns});" * bool(cause.columns) + f"{cause.sql};").replace("@", name)
+                      for name, cause in self.causes.items())
+        role = self.database.name
+        if not self.job.in_ledger:
+            self.database.run(f"""CREATE ROLE {role} LOGIN PASSWORD 'p'; GRANT ALL ON SCHEMA public TO {role};
+                                  ALTER ROLE {role} SET TimeZone = 'Europe/Berlin'""")
+            self.change({"output.database": self.database.address_for(f"{role}:p")})
+            self.execute(sql)
+        elif sql.strip(";"):
+            assert self.case.service.run("--init") == 0, self.case.service.log()
+            self.execute(sql)
+
+    def feed(self, records_of):
+        def as_sent(part):
+            return base64.b64encode(part).decode() if isinstance(part, bytes) else encoded(part)
+
+        records = [{"topic": f"{self.case.name}-db.public.{name}", "partition": 0, "key": as_sent(key), "value": as_sent(data),
+                    "headers": [[header, as_sent(text)] for each in headers for header, text in each.items()]}
+                   for own, cause in self.causes.items() for name in (cause.beside, own) if name for key, data, *headers in records_of(cause)]
+        if records:
+            offsets = self.case.topics("produce", records=records)["offsets"]
+            self.ends |= {record["topic"]: offset + 1 for record, offset in zip(records, offsets, strict=True)}
+
+    def await_all(self):
+        self.case.await_rows("SELECT topic, next_offset FROM lag WHERE next_offset > 0 AND NOT EXISTS (SELECT 1 FROM in_doubt) ORDER BY 1",
+                             sorted(self.ends.items()))
+
+    def play(self):
+        service, settings = self.case.service, self.case.service.settings
+        self.feed(lambda cause: cause.before)
+        if self.job.earlier is None:
+            service.start()
+            self.await_all()
+        else:
+            self.change(self.job.earlier)
+            self.case.until_end()
+            service.settings = settings
+        if then := "".join(f"{cause.then};".replace("@", name) for name, cause in self.causes.items() if cause.then):
+            self.execute(then)
+        if self.job.between:
+            self.job.between(self)
+        self.feed(lambda cause: cause.records)
+        if not service.running():
+            service.start()
+        self.await_all()
+        self.feed(lambda cause: cause.again or cause.records)
+        self.await_all()
+
+    def faults(self):
+        """{WARNING: what is wrong}"""
+        service, faults = self.case.service, {}
+        log = re.findall(r" warning: (.*)", service.log())
+        events = self.case.rows("SELECT warning, text FROM oncesink_event WHERE warning NOT NULL")
+        counters = {(metric.upper(), kind): int(count) for metric, kind, count in re.findall(
+            r'^oncesink_(copy|table)_warnings_total\{.*kind="(.*)"\} (\d+)$', get(service, "/metrics")[1], re.M)}
+        listed = {each["kind"]: each["count"] for each in recover("status", service.ledger, "--json").json()["warnings"]}
+        for warning, cause in self.job.causes.items():
+            (kind, metric, repeat), words = ROWS[warning], cause.words.replace("@", rf"\b{warning.lower()}\b")
+            said = sum(bool(re.search(words, line)) for line in log)
+            count = sum(name == kind for name, _ in events)
+            # Several warnings share a kind, so the counter alone can't show that this one has counted.
+            found = ([name for name, text in events if re.search(words, text)],
+                     {family: number for (family, name), number in counters.items() if name == kind}, listed.get(kind))
+            expected = ([], {}, None) if metric == "NO" else ([kind] * said, {metric: count}, count)
+            if said == 0 or (said > 1 and repeat != "EACH_TIME"):
+                faults[warning] = f"the log has it {said} times"
+            elif found != expected:
+                faults[warning] = f"events, counters and status are {found}, not {expected}"
+        return faults
+
+    def assert_warned(self):
+        """The metrics and a start's events may come a little later than the log."""
+        deadline = time.monotonic() + 10 * SLOWNESS
+        while (faults := self.faults()) and time.monotonic() < deadline:
+            time.sleep(0.2)
+        assert not faults, "\n".join([*map(": ".join, faults.items()), self.case.service.log()])
+
+
+def test_each_warning_has_a_cause():
+    assert list(ROWS) == re.findall(r"^\s+WARN_(\w+),", (TOP / "src/table/warning.h").read_text(), re.M)
+    assert set(ROWS) - set(ELSEWHERE) == {warning for job in JOBS.values() for warning in job.causes}
+    for file, test in ELSEWHERE.values():
+        assert f"cmocka_unit_test({test})" in (TOP / "tests" / file).read_text()
+
+
+@pytest.mark.parametrize("job", JOBS)
+def test_a_job_warns_once_and_counts_if_rows_may_be_wrong(new_case, database, job):
+    run = Run(JOBS[job], new_case, database)
+    run.assert_warned()
+    run.case.service.stop()
+
+
+def test_the_page_shows_that_rows_may_be_wrong(new_case, tmp_path):
+    def section():
+        page = subprocess.run(["chromium-headless-shell", "--no-sandbox", f"--user-data-dir={tmp_path / 'browser'}",
+                               "--virtual-time-budget=2000", "--dump-dom", f"http://{address(case.service)}/"],
+                              capture_output=True, text=True, timeout=60, check=True).stdout
+        return re.search(r'<section id="warned"(.*?)>(.*?)</section>', page, re.S).groups()
+
+    case = new_case({"in": 1}, **CREATE, **{"output.table": "t", "http.listen": LISTEN})
+    case.service.start()
+    assert "hidden" in section()[0]
+    case.feed((None, '{"<b>":1,"<b>":2}'))
+    wait_until(lambda: "name-clash" in get(case.service, "/data.json")[1])
+    attributes, content = section()
+    shown = html.unescape(re.sub(r"(\s*<[^>]*>\s*)+", "\n", content))
+    assert attributes == "" and re.search(
+        r"^\nRows may be wrong\n.*\n[-0-9: ]+\nname-clash\n1\nt: a record has the same field twice, and the column <b> gets", shown, re.S), shown
