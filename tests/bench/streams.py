@@ -175,16 +175,17 @@ class Run:
 
 # ── the two ─────────────────────────────────────────────────────────────────────────────────────
 
-def streams_command(stage, source, output, variant):
+def streams_command(stage, source, output, variant, program="StreamsRelay", more=None):
+    """`more`: settings beside the variant's."""
     settings, options = VARIANTS[variant]
     file = stage.folder / f"{output}.properties"
     file.write_text("".join(f"{name}={value}\n" for name, value in {
         "application.id": output, "bootstrap.servers": stage.kafka.bootstrap,
         "state.dir": stage.folder / f"{output}-state", "processing.guarantee": "exactly_once_v2",
-        **settings}.items()))
+        **settings, **(more or {})}.items()))
     jars = classpath("kafka-streams", "bench")
     return ["java", *options, "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
-            "-cp", os.pathsep.join([str(compiled(SOURCES, jars)), jars]), "StreamsRelay",
+            "-cp", os.pathsep.join([str(compiled(SOURCES, jars)), jars]), program,
             str(file), source, output]
 
 

@@ -32,6 +32,7 @@ from service import program                             # noqa: E402
 
 PARTITIONS, RATE = 6, 600
 SETTLED_S = 8           # so long all partitions must have had records without a gap of a second, before a kill
+LATE_S = 1              # so long after a kill, what the dead process had committed may still arrive
 WAIT_S_MAX = 180
 SHORT = {"consumer.session.timeout.ms": 6000, "consumer.heartbeat.interval.ms": 1000}
 SOURCES = pathlib.Path(__file__).resolve().parent / "streams"
@@ -45,7 +46,7 @@ def product(kafka, folder, name, number):
     return [str(program()), str(file)]
 
 
-def streams(settings):
+def streams(settings, main_class="StreamsRelay"):
     def command(kafka, folder, name, number):
         file = folder / f"{name}-{number}.properties"
         file.write_text("".join(f"{key}={value}\n" for key, value in {
@@ -53,7 +54,7 @@ def streams(settings):
             "processing.guarantee": "exactly_once_v2", **settings}.items()))
         jars = classpath("kafka-streams", "bench")
         return ["java", "-Xmx512m", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp",
-                os.pathsep.join([str(compiled(SOURCES, jars)), jars]), "StreamsRelay", str(file), f"{name}-in",
+                os.pathsep.join([str(compiled(SOURCES, jars)), jars]), main_class, str(file), f"{name}-in",
                 f"{name}-out"]
     return command
 
@@ -96,18 +97,22 @@ class Readers:
             time.sleep(0.05)
 
 
-def measure(kafka, topics, folder, name, command, kills, draw):
+def measure(kafka, topics, folder, name, command, kills, draw, style="mixed"):
+    """Process 0 works before process 1 starts, and they are killed by turns. So a standby is never the victim."""
     topics("create_topics", topics={f"{name}-{end}": {"partitions": PARTITIONS} for end in ("in", "out")})
     readers = Readers(topics, name)
-    feeding = topics.begin("feed", topics={f"{name}-in": list(range(PARTITIONS))}, count=10**9, rate=RATE, home=PARTITIONS)
+    feeding = topics.begin("feed", topics={f"{name}-in": list(range(PARTITIONS))}, count=10**9, rate=RATE, home=PARTITIONS,
+                           style=style)
     log = (folder / f"{name}.log").open("wb")
 
     def start(number):
         return subprocess.Popen(command(kafka, folder, name, number), stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                                 preexec_fn=die_with_parent)
-    running = [start(0), start(1)]
+    running = [start(0)]
     times = []
     try:
+        readers.wait_after(time.monotonic())
+        running.append(start(1))
         for kill in range(kills):
             readers.await_steady()
             time.sleep(draw.uniform(0, 1))
@@ -115,8 +120,7 @@ def measure(kafka, topics, folder, name, command, kills, draw):
             running[victim].send_signal(signal.SIGKILL)
             killed = time.monotonic()
             running[victim].wait()
-            # What the dead process had committed may still arrive.
-            times.append(readers.wait_after(killed + 0.2) + 0.2)
+            times.append(readers.wait_after(killed + LATE_S) + LATE_S)
             print(f"{name}: {times[-1]:.1f} s", flush=True)
             running[victim] = start(victim)
     finally:

@@ -38,8 +38,15 @@ public final class StreamsRelay {
     }
 
     public static void main(String[] arguments) throws Exception {
+        StreamsBuilder builder = new StreamsBuilder();
+        builder.stream(arguments[1], Consumed.with(Serdes.ByteArray(), Serdes.ByteArray()))
+            .to(arguments[2], Produced.with(Serdes.ByteArray(), Serdes.ByteArray()));
+        run(builder, Path.of(arguments[0]));
+    }
+
+    static void run(StreamsBuilder builder, Path settingsFile) throws Exception {
         Properties settings = new Properties();
-        try (Reader file = Files.newBufferedReader(Path.of(arguments[0]))) {
+        try (Reader file = Files.newBufferedReader(settingsFile)) {
             settings.load(file);
         }
         for (String setting : settings.stringPropertyNames()) {
@@ -47,9 +54,6 @@ public final class StreamsRelay {
                 throw new IllegalArgumentException("Kafka Streams doesn't know " + setting);
             }
         }
-        StreamsBuilder builder = new StreamsBuilder();
-        builder.stream(arguments[1], Consumed.with(Serdes.ByteArray(), Serdes.ByteArray()))
-            .to(arguments[2], Produced.with(Serdes.ByteArray(), Serdes.ByteArray()));
         KafkaStreams streams = new KafkaStreams(builder.build(settings), settings);
         CountDownLatch ended = new CountDownLatch(1);
         streams.setUncaughtExceptionHandler(trouble -> {
