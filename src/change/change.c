@@ -117,6 +117,7 @@ static struct change_part part_inside(struct change *change, yyjson_val *json,
 
 struct known_schema {
     struct field_type type;
+    char *name;       /* NULL = it has none */
     uintptr_t number; /* not its address, which a later schema may get */
     size_t size;
     char head[]; /* what Connect writes before the payload */
@@ -125,6 +126,7 @@ struct known_schema {
 static void known_schema_free(struct known_schema *schema)
 {
     field_type_deinit(&schema->type);
+    free(schema->name);
     free(schema);
 }
 
@@ -172,6 +174,7 @@ static const struct known_schema *change_schemas_add(struct change_schemas *sche
         struct known_schema *schema = mem_zero(sizeof(*schema) + size);
 
         schema->number = ++schemas->last_number;
+        schema->name = mem_text(yyjson_get_str(yyjson_obj_get(json, "name")));
         schema->size = size;
         memcpy(schema->head, head, size);
         field_type_read_connect(&schema->type, json);
@@ -453,8 +456,12 @@ void change_read(struct change *change, struct change_schemas *schemas, const st
     if (change_part_is_null(&change->row)) {
         change->op = CHANGE_TOMBSTONE;
     }
+    change->schema_name = raw.schema_name;
     if (schemas == NULL) {
         return;
+    }
+    if (schemas->count > 0 && schemas->items[0]->number == change->value_schema) {
+        change->schema_name = schemas->items[0]->name;
     }
     op = event_op(change->row.json);
     if (op != 0) {

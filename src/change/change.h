@@ -53,6 +53,7 @@ struct change {
 
     /* Records with the same number have the same schema; 0 = there is none. */
     uintptr_t key_schema, value_schema;
+    const char *schema_name; /* of the value: its record, union branch or message; NULL = none */
 
     const struct input_record *record;
     const char *topic;

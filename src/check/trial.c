@@ -106,7 +106,8 @@ static bool print_text(const struct trial *trial, FILE *out, struct err *err)
     const char *line;
     bool ok;
 
-    if (stored_mapping_id(trial->config) != 0) {
+    if (stored_mapping_id(trial->config) != 0 ||
+        trial->config->table.headers == TABLE_HEADERS_STORE) {
         fputs("# No SQL is shown for output.table: it would ignore the job's mapping.\n", out);
         return true;
     }
@@ -376,6 +377,7 @@ static bool run_batch(struct trial *trial, struct err *err)
         }
     }
     output_table_committed(trial->pipeline->table);
+    warnings_committed();
     for (size_t i = 0; i < trial->outbox.count; i++) {
         const struct outbox_record *record = &trial->outbox.items[i];
 

@@ -191,6 +191,12 @@ bool config_inputs_check_output(const struct config *config, const char *topic, 
     bool is_read = config_inputs_is_like_output(config, topic) ? config_inputs_lists(config, topic)
                                                                : config_inputs_has(config, topic);
 
+    if (config->ledger_topic != NULL && strcmp(config->ledger_topic, topic) == 0) {
+        return err_set(
+            err, ERR_DECISION, 0,
+            "the SQL sends a record to '%s', which is ledger.topic. Let it name another topic",
+            topic);
+    }
     return !config->group_share || !is_read ||
            err_set(err, ERR_DECISION, 0,
                    "'%s' is an output of the job, and input.topics matches it: other processes of "

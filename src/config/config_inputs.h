@@ -31,8 +31,8 @@ bool config_inputs_lists(const struct config *config, const char *topic);
 /* The job reads the topic if it is there and no output: it is named, or a pattern chooses it. */
 bool config_inputs_has(const struct config *config, const char *topic);
 
-/* The job writes to this topic. ERR_DECISION: the job is shared, and a pattern chooses the topic.
- * Only one member's ledger would know that it is an output (G12, topics by pattern). */
+/* The job writes to this topic. ERR_DECISION: it is ledger.topic. Or the job is shared, and a
+ * pattern chooses it: only one member's ledger would know the output (G12, topics by pattern). */
 MUST_CHECK bool config_inputs_check_output(const struct config *config, const char *topic,
                                            struct err *err);
 

@@ -177,6 +177,17 @@ bool config_topics_check_patterns(const struct config *config, struct err *err)
 
 bool config_topics_check_sending(const struct config *config, struct err *err)
 {
+    for (size_t i = 0; config->ledger_topic != NULL && i < config->input_topics.count; i++) {
+        char *output = config_topic_name(config->output_topic, config->input_topics.items[i]);
+        const bool is_same = strcmp(output, config->ledger_topic) == 0;
+
+        free(output);
+        if (is_same) {
+            return err_set(err, ERR_SETTINGS, 0,
+                           "%s: ledger.topic is the job's output.topic too: give it another name",
+                           config_row_origin(config, "ledger.topic"));
+        }
+    }
     return config->ledger_topic == NULL || config->delivery == DELIVERY_TRANSACTIONAL ||
            err_set(err, ERR_SETTINGS, 0,
                    "%s: ledger.topic needs delivery.mode = transactional, since the job writes to "

@@ -18,6 +18,7 @@
 #include "core/topics.h"
 #include "core/topics_outputs.h"
 #include "ledger/ledger_pages.h"
+#include "ledger/ledger_state.h"
 #include "parts/clusters/clusters.h"
 #include "parts/database/database.h"
 #include "parts/lost/lost.h"
@@ -93,6 +94,14 @@ static bool arrange_batch(struct job *job, struct err *err)
 
 /* ---- the start ---- */
 
+static bool note_ledger_topic(void *arg, struct err *err)
+{
+    struct runtime *runtime = arg;
+
+    return ledger_state_put(runtime->ledger, STATE_LEDGER_TOPIC, runtime->config->ledger_topic, "",
+                            clock_wall_ms(&runtime->clock), err);
+}
+
 /* K7, the guard first: only a ledger that the marks allow becomes the topic's. And the topic has it
  * before any of it has an effect. */
 static bool fill_ledger_topic(struct job *job, struct err *err)
@@ -101,7 +110,8 @@ static bool fill_ledger_topic(struct job *job, struct err *err)
         return true;
     }
     job_tasks_add_ledger_topic(job);
-    if (!ledger_topic_follow(job->ledger_topic, job->runtime.ledger, err) ||
+    if (!runtime_transaction(&job->runtime, note_ledger_topic, &job->runtime, err) ||
+        !ledger_topic_follow(job->ledger_topic, job->runtime.ledger, err) ||
         !ledger_pages_sync(job->runtime.ledger, err)) {
         return false;
     }

@@ -55,6 +55,22 @@ void avro_free(struct avro *avro);
 /* Fills a zero type with what the schema says about the JSON. It borrows nothing. */
 void avro_fields(const struct avro *avro, struct field_type *type);
 
+/* How many branches the schema has. One that is no union has one. */
+size_t avro_branch_count(const struct avro *avro);
+
+/* Which of them a datum has; avro_branch_count = it names none. */
+size_t avro_branch_of(const struct avro *avro, const void *datum, size_t size);
+
+/* "shop.Paid", or "long". The name lives as long as the schema. */
+const char *avro_branch_name(const struct avro *avro, size_t branch);
+
+/* As avro_fields, for the datums of one branch. */
+void avro_branch_fields(const struct avro *avro, size_t branch, struct field_type *type);
+
+/* Calls `found` for each union inside the datum with two branches whose JSON can be equal. Two
+ * numbers don't count, since equal JSON is the same value then. */
+void avro_find_alike_branches(const struct avro *avro, void (*found)(const char *a, const char *b));
+
 /* Appends a number in Avro's form, as it also stands before bytes. */
 void avro_put_long_number(struct buffer *datum, int64_t number);
 

@@ -432,6 +432,22 @@ static bool decode(struct decoder *in, const struct avro_type *type)
     return ok;
 }
 
+size_t avro_branch_of(const struct avro *avro, const void *datum, size_t size)
+{
+    const struct avro_part *branch;
+    struct decoder in;
+    struct err ignored;
+
+    if (avro->root->kind != AVRO_UNION) {
+        return 0;
+    }
+    in.at = datum;
+    in.end = in.at + size;
+    in.err = &ignored;
+    return take_part(&in, avro->root, &branch) ? (size_t)(branch - avro->root->parts)
+                                               : avro->root->count;
+}
+
 bool avro_decode(const struct avro *avro, const void *datum, size_t size,
                  struct avro_choices *choices, struct buffer *json, struct err *err)
 {

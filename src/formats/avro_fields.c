@@ -7,6 +7,8 @@
 #include "formats/avro_schema.h"
 #include "formats/field_build.h"
 
+#include <assert.h>
+
 static const enum field_kind KINDS[] = {
     [AVRO_NULL] = FIELD_ANY,
     [AVRO_BOOLEAN] = FIELD_BOOLEAN,
@@ -140,4 +142,65 @@ bool avro_has_text(const struct avro *avro)
         }
     }
     return is_text(root);
+}
+
+/* ---- branches ---- */
+
+size_t avro_branch_count(const struct avro *avro)
+{
+    return avro->root->kind == AVRO_UNION ? avro->root->count : 1;
+}
+
+static const struct avro_type *avro_branch(const struct avro *avro, size_t branch)
+{
+    assert(branch < avro_branch_count(avro));
+    return avro->root->kind == AVRO_UNION ? avro->root->parts[branch].type : avro->root;
+}
+
+const char *avro_branch_name(const struct avro *avro, size_t branch)
+{
+    return avro_type_name(avro_branch(avro, branch));
+}
+
+void avro_branch_fields(const struct avro *avro, size_t branch, struct field_type *type)
+{
+    field_build(
+        type, (struct field_source){.describe = avro_describe, .part = avro_branch(avro, branch)});
+}
+
+static bool avro_have_same_fields(const struct avro_type *a, const struct avro_type *b)
+{
+    bool have = a->count == b->count;
+
+    for (uint32_t i = 0; have && i < a->count; i++) {
+        have = a->by_name[i]->json_size == b->by_name[i]->json_size &&
+               memcmp(a->by_name[i]->json, b->by_name[i]->json, a->by_name[i]->json_size) == 0;
+    }
+    return have;
+}
+
+/* Each value of `b` may have the JSON of a value of `a`. */
+static bool avro_may_look_like(const struct avro_type *a, const struct avro_type *b)
+{
+    if (b->kind == AVRO_RECORD) {
+        return a->kind == AVRO_MAP || (a->kind == AVRO_RECORD && avro_have_same_fields(a, b));
+    }
+    return is_text(b) ? is_text(a) : a->kind == AVRO_STRING && b->kind >= AVRO_DATE;
+}
+
+void avro_find_alike_branches(const struct avro *avro, void (*found)(const char *a, const char *b))
+{
+    for (const struct avro_type *type = avro->types; type != NULL; type = type->next) {
+        const size_t count = type->kind == AVRO_UNION && type != avro->root ? type->count : 0;
+
+        for (size_t i = 0; i < count * count; i++) {
+            const struct avro_type *a = type->parts[i / count].type;
+            const struct avro_type *b = type->parts[i % count].type;
+
+            if (a != b && avro_may_look_like(a, b)) {
+                found(avro_type_name(a), avro_type_name(b));
+                break;
+            }
+        }
+    }
 }

@@ -75,6 +75,9 @@ struct field_type {
     /* Of a whole record: it is Debezium's change event as Protobuf. There a time is a plain
      * integer, and null can be 0 or "". */
     bool has_lost_logical_types;
+    /* Of a whole record that is a union, and so FIELD_ANY: the type of this record's branch; else
+     * NULL. Borrowed. Releases up to 0.7 didn't know it, so only new tables use it. */
+    const struct field_type *branch;
     char *name; /* of a struct's member; else NULL */
     /* The default of `has_default`, if the schema is JsonConverter's; else NULL. */
     struct yyjson_doc *default_value;

@@ -292,6 +292,13 @@ void json_schema_free(struct json_schema *schema)
     free(schema);
 }
 
+const char *json_schema_name(const struct json_schema *schema)
+{
+    yyjson_val *root = yyjson_doc_get_root(schema->files[schema->count - 1].doc);
+
+    return yyjson_get_str(yyjson_obj_get(root, "title"));
+}
+
 void json_schema_fields(const struct json_schema *schema, struct field_type *type)
 {
     const struct json_file *last = &schema->files[schema->count - 1];

@@ -14,6 +14,9 @@ struct json_schema;
 struct json_schema *json_schema_new(const struct schema_file *files, size_t count);
 void json_schema_free(struct json_schema *schema); /* accepts NULL */
 
+/* Its `title`, which lives as long as the schema; NULL = it has none. */
+const char *json_schema_name(const struct json_schema *schema);
+
 /* Fills a zero type, which borrows nothing. What can't be read or found is FIELD_ANY. */
 void json_schema_fields(const struct json_schema *schema, struct field_type *type);
 

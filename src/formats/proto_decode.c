@@ -36,6 +36,7 @@ struct decoder {
     size_t size_max; /* of `json`; less while put_parts holds copies */
     size_t steps, steps_max;
     struct json_map_keys keys;
+    struct proto_unknown unknown;
 };
 
 static bool put_message(struct decoder *decoder, const struct proto_message *message,
@@ -286,7 +287,7 @@ static void choose_member(struct slot *slots, uint32_t oneof, uint32_t member)
 }
 
 /* Notes where each field stands. */
-static bool find_fields(const struct decoder *decoder, const struct proto_message *message,
+static bool find_fields(struct decoder *decoder, const struct proto_message *message,
                         struct proto_bytes in, struct slot *slots)
 {
     struct slot unknown; /* fields of a newer schema */
@@ -316,6 +317,8 @@ static bool find_fields(const struct decoder *decoder, const struct proto_messag
             }
             slot->several = slot->from != NULL;
             slot->from = slot->several ? slot->from : from;
+        } else {
+            decoder->unknown = (struct proto_unknown){.message = message, .number = number};
         }
         slot->last.number = number;
         slot->last.wire = wire;
@@ -488,7 +491,7 @@ static bool put_message(struct decoder *decoder, const struct proto_message *mes
 }
 
 bool proto_decode(const struct proto_message *message, const void *datum, size_t size,
-                  struct buffer *json, struct err *err)
+                  struct buffer *json, struct proto_unknown *unknown_out, struct err *err)
 {
     struct slot slots[SLOTS]; /* clearing them would cost as much as half a record */
     const size_t start = json->size;
@@ -505,6 +508,8 @@ bool proto_decode(const struct proto_message *message, const void *datum, size_t
     json_map_deinit(&decoder.keys);
     if (!ok) {
         json->size = start;
+    } else if (unknown_out != NULL) {
+        *unknown_out = decoder.unknown;
     }
     return ok;
 }

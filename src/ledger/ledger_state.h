@@ -9,6 +9,9 @@
 /* This kind has a row, with an empty name, if release 0.5 or an older one has made the ledger. */
 #define STATE_UPGRADED_FROM "upgraded_from"
 
+/* This kind has a row for each topic that has been ledger.topic. No pattern may read one. */
+#define STATE_LEDGER_TOPIC "ledger_topic"
+
 /* The caller frees the value. NULL = there is none. */
 MUST_CHECK bool ledger_state_find(struct ledger *ledger, const char *kind, const char *name,
                                   char **value_out, struct err *err);

@@ -14,6 +14,7 @@
 #include "config/config_list.h"
 #include "table/append.h"
 #include "table/compat.h"
+#include "table/headers.h"
 #include "table/jdbc.h"
 #include "table/later_events.h"
 #include "table/near_miss.h"
@@ -88,6 +89,7 @@ void table_run_read(const struct table_run *table_run, struct change *change, si
     if (table_run->targets->config->table.rules == TABLE_RULES_JDBC) {
         jdbc_rewrite_delete(change, topic->target->def, &table_run->targets->config->table);
     }
+    append_read_event(change, topic->target->def, &table_run->targets->config->table);
 }
 
 static bool table_run_set_aside(struct table_run *table_run, size_t record, const char *reason,
@@ -122,9 +124,11 @@ static void table_run_note_extras(struct table_run *table_run, struct target *ta
         (void)ddl_add_deleted(&target->ddl, target->def, target->def->dialect, settings);
         table_run->needs_ddl = target->needs_ddl = true;
     }
-    if (target->def->is_appended && settings->create_columns &&
-        (target->def->parts[FROM_KEY] == NULL || !table_def_keeps_value(target->def))) {
-        (void)ddl_add_record_columns(&target->ddl, target->def, target->def->dialect);
+    if (headers_need_column(target->def, settings)) { /* the same */
+        (void)ddl_add_part(&target->ddl, target->def, target->def->dialect, FROM_HEADERS);
+        table_run->needs_ddl = target->needs_ddl = true;
+    }
+    if (settings->create_columns && append_add_columns(&target->ddl, target->def, change)) {
         table_run->needs_ddl = target->needs_ddl = true;
     }
     if (!settings->create_columns || !compat_opens_envelopes(target->def)) {
@@ -336,6 +340,7 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
         return table_run_set_aside(table_run, record, row->fault, err);
     }
     target_warnings_row(target, settings, change, row, record);
+    append_warn_of_types(target->def, change, &topic->first_type);
     if (!is_usual && target->run_records == 1 && !target_may_be_envelope(change->row.json)) {
         row_keep_usual(row, target->def, change);
     }
@@ -441,11 +446,9 @@ bool table_run_begin(struct output_table *table, struct batch_run *run, struct e
     bool ok = table_run_init(table_run, table, run, err) && output_table_load_sources(table, err);
 
     table->run = table_run;
+    warnings_renew(clock_monotonic_ms());
     for (size_t i = 0; i < targets->count; i++) {
         target_begin_run(targets->items[i]);
-        if (targets->items[i]->def != NULL) {
-            table_def_renew_warnings(targets->items[i]->def, clock_monotonic_ms());
-        }
     }
     targets_rank(targets);
     fk_order_init(&table_run->fk_order, &table_run->rows, targets, run->is_retry);

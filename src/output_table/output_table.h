@@ -138,7 +138,7 @@ void output_table_drop(struct output_table *table);              /* accepts NULL
 /* ---- output_table_source.c ---- */
 
 /* [txn] After a run that has succeeded: stores what its events have told of their source tables,
- * an event for each sign of drift and other warning (table/copy_warning.h), and what they need
+ * an event for each sign of drift, and what they need
  * altered (table/alter.h). */
 MUST_CHECK bool output_table_store(struct output_table *table, int64_t batch, int64_t wall_ms,
                                    struct err *err);

@@ -42,11 +42,11 @@ static bool catalog_define(struct output_table *table, struct target *target, st
         if (!ledger_origin_of_table(table->ledger, target->name, !def->dialect->is_ledger, &origin,
                                     err) ||
             (origin != ORIGIN_TODAY &&
-             !ledger_origin_has_skipped_0_4(table->ledger, &def->has_skipped_0_4, err))) {
+             !ledger_origin_has_skipped_0_4(table->ledger, &def->compat.has_skipped_0_4, err))) {
             table_def_free(def);
             return false;
         }
-        def->release = RELEASES[origin];
+        def->compat.release = RELEASES[origin];
         if (def->parts[FROM_DELETED] != NULL && !compat_has_soft_deletes(def)) {
             catalog_make_deleted_a_field(def, target->def);
         }

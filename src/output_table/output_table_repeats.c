@@ -7,14 +7,13 @@
 /* The insert of a repeated change of a key may find the old key in use again, by another row. */
 static void warn_of_repeated_key_change(struct table_def *def)
 {
-    if (warn_once(&def->warned, WARN_OF_REPEAT)) {
-        copy_warning_add(
-            def->warnings, COPY_REPEATED_KEY_CHANGE,
-            "%s: Debezium has repeated a change of a primary key, without the row's large "
-            "values. If the source has given one of these keys to another row, a row may "
-            "be missing or have the other's values: %s finds it. " CELL_WHOLE_ROWS
-            " in the source prevents this",
-            def->name, advice_command("compare").text);
+    if (warning_is_due(WARN_REPEATED_KEY_CHANGE, def->subject)) {
+        warning_say(WARN_REPEATED_KEY_CHANGE, def->subject,
+                    "%s: Debezium has repeated a change of a primary key, without the row's large "
+                    "values. If the source has given one of these keys to another row, a row may "
+                    "be missing or have the other's values: %s finds it. " CELL_WHOLE_ROWS
+                    " in the source prevents this",
+                    def->name, advice_command("compare").text);
     }
 }
 
@@ -28,13 +27,12 @@ static void warn_of_duplicates(struct topic_target *topic, const struct change *
                      (position.part != 0 && !topic->drift.source.has_several_sources &&
                       repeats_has(&topic->repeats, change, position));
 
-    if (is_repeat && warn_once(&def->warned, WARN_OF_DUPLICATES)) {
-        copy_warning_add(
-            def->warnings, COPY_REPEATED_EVENTS,
-            "%s: Debezium seems to repeat events, as after a crash of Kafka Connect. The "
-            "table has no key, so it may have rows twice now, or lack some: %s tells. A "
-            "primary key in the source and in the copy prevents this",
-            def->name, advice_command("compare").text);
+    if (is_repeat && warning_is_due(WARN_REPEATED_EVENTS, def->subject)) {
+        warning_say(WARN_REPEATED_EVENTS, def->subject,
+                    "%s: Debezium seems to repeat events, as after a crash of Kafka Connect. The "
+                    "table has no key, so it may have rows twice now, or lack some: %s tells. A "
+                    "primary key in the source and in the copy prevents this",
+                    def->name, advice_command("compare").text);
     }
 }
 

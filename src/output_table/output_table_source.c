@@ -113,12 +113,10 @@ static bool source_store(struct output_table *table, struct topic_target *topic,
 
     free(json);
     for (size_t i = 0; ok && i < topic->drift.signs.count; i++) {
-        struct copy_warning sign = {.kind = COPY_DRIFT, .text = source_sign_text(topic, i)};
+        char *text = source_sign_text(topic, i);
 
-        ok =
-            ledger_copy_warnings(table->ledger, &(struct copy_warnings){.items = &sign, .count = 1},
-                                 batch, wall_ms, err);
-        free(sign.text);
+        ok = ledger_warning(table->ledger, WARN_DRIFT, text, batch, wall_ms, err);
+        free(text);
     }
     topic->is_published = false;
     return ok;
@@ -131,7 +129,7 @@ static bool targets_check_partitioned(const struct targets *targets, struct err 
          i++) {
         const struct table_def *def = targets->items[i]->def;
 
-        if (def != NULL && was_warned(def->warned, WARN_OF_PARTITIONED)) {
+        if (def != NULL && def->cache.has_used_source_key) {
             return err_set(
                 err, ERR_SETTINGS, 0,
                 "%s: nothing tells whether release 0.4 or 0.5 has filled this partitioned "
@@ -156,11 +154,6 @@ bool output_table_store(struct output_table *table, int64_t batch, int64_t wall_
               ledger_state_put(table->ledger, STATE_DELETES, topic->topic, deletes, wall_ms, err));
         free(deletes);
     }
-    for (size_t i = 0; ok && i < table->targets->count; i++) {
-        const struct table_def *def = table->targets->items[i]->def;
-
-        ok = def == NULL || ledger_copy_warnings(table->ledger, def->warnings, batch, wall_ms, err);
-    }
     for (size_t i = 0; ok && table->sqlite == NULL && i < table->targets->count; i++) {
         const struct target *target = table->targets->items[i];
         char *json = target->alter.has_changed ? alter_write(&target->alter, target->def) : NULL;
@@ -175,12 +168,7 @@ bool output_table_store(struct output_table *table, int64_t batch, int64_t wall_
 void output_table_committed(struct output_table *table)
 {
     for (size_t i = 0; table != NULL && i < table->targets->count; i++) {
-        struct target *target = table->targets->items[i];
-
-        target->alter.has_changed = false;
-        if (target->def != NULL) {
-            copy_warnings_deinit(target->def->warnings);
-        }
+        table->targets->items[i]->alter.has_changed = false;
     }
     for (size_t i = 0; table != NULL && i < table->targets->topic_count; i++) {
         struct topic_target *topic = table->targets->topics[i];
@@ -237,7 +225,7 @@ bool output_table_merge_source(struct output_table *table, struct topic_target *
                  ledger_state_put(table->ledger, STATE_SOURCE, topic->topic, json, wall_ms, err),
                  err);
     }
-    source.keeps_old_forms = def != NULL && def->release != RELEASE_NONE;
+    source.keeps_old_forms = def != NULL && def->compat.release != RELEASE_NONE;
     source.lacks_soft_deletes = def != NULL && !compat_has_soft_deletes(def);
     *json_out = ok ? source_table_write(&source) : NULL;
     source_table_deinit(&source);

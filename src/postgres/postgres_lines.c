@@ -104,8 +104,8 @@ static bool writer_find_wider_key(struct postgres_writer *writer)
 {
     const struct table_def *def = writer->def;
 
-    if (def->order != ORDER_FREE || !def->takes_copy || !def->shows_xmin ||
-        writer->from->rows->conflict == ROWS_FIRST_STAYS) {
+    if (def->postgres.order != ORDER_FREE || !def->postgres.takes_copy ||
+        !def->postgres.shows_xmin || writer->from->rows->conflict == ROWS_FIRST_STAYS) {
         return false;
     }
     for (struct column_map *map = writer->maps; map < writer->maps + writer->width; map++) {
@@ -130,7 +130,7 @@ static enum write_method writer_choose_for_key(struct postgres_writer *writer)
     }
     /* ON CONFLICT adds half to PostgreSQL's work for a new row. But without it an old key is an
      * error in the server's log, so one such error is enough. */
-    if (writer->from->rows->are_inserts && writer->def->order == ORDER_FREE &&
+    if (writer->from->rows->are_inserts && writer->def->postgres.order == ORDER_FREE &&
         !writer->from->has_failed && !postgres_has_met_duplicate(writer->postgres)) {
         return WRITE_INSERT;
     }
@@ -193,7 +193,7 @@ static void writer_find_unique(struct postgres_writer *writer)
 {
     const struct table_def *def = writer->def;
 
-    writer->knows_unique = def->order == ORDER_KEPT && def->is_ordered_by_keys;
+    writer->knows_unique = def->postgres.order == ORDER_KEPT && def->postgres.is_ordered_by_keys;
     for (size_t k = 0; writer->knows_unique && k < def->key_count; k++) {
         for (size_t i = 0; i < def->keys[k].count; i++) {
             const struct column *column = &def->columns[def->keys[k].columns[i]];
@@ -287,7 +287,7 @@ static void round_row_add_value(struct postgres_writer *writer, struct round_row
         return;
     }
     writer->may_be_unchanged_toast |=
-        may_be_unchanged_toast && !was_warned(map->column->warned, WARN_OF_NULL);
+        may_be_unchanged_toast && warning_is_due(WARN_ERASED_VALUE, map->column->subject);
     planned->is_needed |= !is_kept && column_map_may_refuse(map, value, flag);
     if (flag != FLAG_VALUE) {
         writer->has_flags = true;
@@ -342,7 +342,7 @@ static void round_row_init(struct postgres_writer *writer, struct round_row *pla
     *planned =
         (struct round_row){.row = (uint32_t)row,
                            .writes = op == ROWS_WRITE,
-                           .is_needed = writer->def->has_row_checks,
+                           .is_needed = writer->def->postgres.has_row_checks,
                            .key_is_exact = writer_has_key(writer),
                            .key.size = -1,
                            .unique = writer->knows_unique && op == ROWS_WRITE ? BYTES_FNV_FIRST : 0,
@@ -377,13 +377,13 @@ static void round_row_init(struct postgres_writer *writer, struct round_row *pla
     planned->has_own_round = op != ROWS_WRITE && !is_plain_delete;
     /* A merge doesn't keep the order of its rows, and doesn't notice a key that is there twice. */
     planned->has_own_round |= planned->statement == STATEMENT_MERGE &&
-                              (writer->def->order != ORDER_FREE || !planned->key_is_exact);
+                              (writer->def->postgres.order != ORDER_FREE || !planned->key_is_exact);
     /* The values of `others` have flags, too. */
     writer->has_flags |= op == ROWS_REPLACE;
     writer->only_writes &= op == ROWS_WRITE;
     writer->has_updates |= rows_is_update(writer->from->rows, writer->lines[row]) &&
                            !writer->guard.is_retry &&
-                           !was_warned(writer->def->warned, WARN_OF_NO_ROW);
+                           warning_is_due(WARN_UPDATE_WITHOUT_ROW, writer->def->subject);
 }
 
 bool postgres_writer_init(struct postgres_writer *writer, struct err *err)
@@ -399,7 +399,7 @@ bool postgres_writer_init(struct postgres_writer *writer, struct err *err)
     writer->guard.is_retry = rows->is_retry;
     writer->guard.spares_marked = rows->spares_marked;
     /* age() counts from this transaction, whose savepoints have later ids. */
-    writer->guard.is_own_row = writer->def->shows_xmin ? "age(t.xmin) <= 0" : NULL;
+    writer->guard.is_own_row = writer->def->postgres.shows_xmin ? "age(t.xmin) <= 0" : NULL;
     writer->guard.is_one_partition = rows->is_one_partition;
     writer->only_writes = true;
     if (!writer_find_columns(writer, err)) {

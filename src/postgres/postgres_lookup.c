@@ -28,7 +28,7 @@ bool postgres_lookup_may_read(struct postgres *postgres, const struct table_def 
 
     free(name);
     *may_out = ok && postgres_is_true(postgres, 0, 0) &&
-               (def->limited == NULL || strchr(def->limited, 'r') == NULL);
+               (def->postgres.limited == NULL || strchr(def->postgres.limited, 'r') == NULL);
     return ok;
 }
 
@@ -129,7 +129,7 @@ static void lookup_add_by_key(struct buffer *sql, const struct table_def *def,
                     "quote_nullable(left(d.found, 200)) FROM oncesink_rows s "
                     "CROSS JOIN LATERAL (SELECT count(*) OVER (), ");
     lookup_add_texts(sql, def, true);
-    strbuf_add(sql, " AS texts FROM %s%s t WHERE true", def->has_children ? "ONLY " : "",
+    strbuf_add(sql, " AS texts FROM %s%s t WHERE true", def->postgres.has_children ? "ONLY " : "",
                def->name);
     for (size_t i = 0; i < key->count; i++) {
         const struct column *column = &def->columns[key->columns[i]];

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "table/row.h"
+#include "table/warning.h"
 
 enum { RESET_CHECKS_MAX = 100 }; /* only so many rows are checked for missing fields */
 
@@ -18,7 +19,7 @@ static bool writer_may_reset(struct postgres_writer *writer, struct bytes line)
         struct bytes value = rows_take_value(&line);
 
         if (rows_take_flag(&value) == ROWS_MISSING && column != NULL &&
-            !was_warned(column->warned, WARN_OF_DEFAULT)) {
+            warning_is_due(WARN_MISSING_FIELD, column->subject)) {
             return true;
         }
     }
@@ -134,12 +135,11 @@ char postgres_resets_flag_of_sql(const struct postgres_writer *writer, const str
 
 void postgres_resets_warn_of_default(const struct table_def *def, struct column *column)
 {
-    if (warn_once(&column->warned, WARN_OF_DEFAULT)) {
-        log_warning(
-            "%s: a NULL became the default of the column %s, since the statement has " ROWS_DELETES
-            ". To keep NULLs, the column must allow them, and have no default",
-            def->name, column->name);
-    }
+    warning_say(
+        WARN_SQL_NULL_AS_DEFAULT, column->subject,
+        "%s: a NULL became the default of the column %s, since the statement has " ROWS_DELETES
+        ". To keep NULLs, the column must allow them, and have no default",
+        def->name, column->name);
 }
 
 static void warn_of_new_placeholder(const struct postgres_rows *table, size_t at)
@@ -147,12 +147,10 @@ static void warn_of_new_placeholder(const struct postgres_rows *table, size_t at
     const char *name = table->rows->columns[at];
     struct column *column = table_def_column(table->def, name, strlen(name), at);
 
-    if (warn_once(&column->warned, WARN_OF_PLACEHOLDER)) {
-        log_warning(
-            "%s: the column %s gets Debezium's placeholder for a large value, as no row has "
-            "that key yet. For the value itself, set " CELL_WHOLE_ROWS " in the source",
-            table->def->name, name);
-    }
+    warning_say(WARN_SQL_PLACEHOLDER, column->subject,
+                "%s: the column %s gets Debezium's placeholder for a large value, as no row has "
+                "that key yet. For the value itself, set " CELL_WHOLE_ROWS " in the source",
+                table->def->name, name);
 }
 
 void postgres_resets_warn(const struct postgres *postgres, const struct postgres_rows *table)

@@ -218,7 +218,7 @@ static bool table_returns_xmax(const struct table_def *def)
     for (size_t i = 0; i < def->count; i++) {
         is_partitioned |= def->columns[i].is_partition_key;
     }
-    return def->shows_xmin && def->takes_copy && !is_partitioned;
+    return def->postgres.shows_xmin && def->postgres.takes_copy && !is_partitioned;
 }
 
 /* An upsert locks the row that it updates, so only a new row has the xmax 0. If more rows are new
@@ -255,10 +255,10 @@ static void add_merge(struct buffer *text, const struct postgres_writer *writer,
                       const struct lists *lists)
 {
     const struct table_def *def = writer->def;
-    char *table = mem_print("%s%s", def->has_children ? "ONLY " : "", def->name);
+    char *table = mem_print("%s%s", def->postgres.has_children ? "ONLY " : "", def->name);
     char *guard = version_guard_for_write(&writer->guard, "s");
     /* Row security may keep a row from the UPDATE. Then its INSERT is refused. */
-    bool asks_update = !def->takes_copy && guard == NULL && lists->updates.size > 0;
+    bool asks_update = !def->postgres.takes_copy && guard == NULL && lists->updates.size > 0;
 
     assert(writer_has_key(writer));
     strbuf_add(text, "WITH oncesink_rows AS ");
@@ -301,7 +301,7 @@ static void add_deletion(struct buffer *text, const struct postgres_writer *writ
                          const struct lists *lists, const char *which)
 {
     const struct column *deleted = writer->guard.parts[FROM_DELETED];
-    const char *only = which == NULL && writer->def->has_children ? "ONLY " : "";
+    const char *only = which == NULL && writer->def->postgres.has_children ? "ONLY " : "";
 
     if (deleted != NULL) {
         strbuf_add(text, "UPDATE %s%s t SET %s FROM ", only, writer->def->name, lists->deleted.at);
@@ -418,7 +418,7 @@ static void add_spared(struct buffer *text, const struct postgres_writer *writer
     const char *topic = writer->guard.parts[FROM_TOPIC]->sql_name;
 
     strbuf_add(text, "SELECT concat('+', t.%s) FROM %s%s t, ", topic,
-               writer->def->has_children ? "ONLY " : "", writer->def->name);
+               writer->def->postgres.has_children ? "ONLY " : "", writer->def->name);
     add_source(text, writer, 1);
     strbuf_add(text, " s WHERE t.%s <> s.%s", topic, topic);
     if (deleted != NULL) {

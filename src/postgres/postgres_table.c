@@ -249,7 +249,7 @@ bool postgres_table_has_values(struct postgres *postgres, const struct table_def
     bool ok = postgres_run(postgres,
                            mem_print("SELECT row_security_active(id) OR NOT "
                                      "has_table_privilege(id, 'SELECT') FROM CAST(%lld AS oid) id",
-                                     (long long)def->id),
+                                     (long long)def->postgres.id),
                            err) &&
               (postgres_is_true(postgres, 0, 0) ||
                postgres_run(postgres,

@@ -193,7 +193,7 @@ static bool chunk_send_rounds(struct chunk *chunk, size_t from, size_t until, st
 {
     struct postgres_writer *writer = chunk->writer;
     size_t count = until - from;
-    struct round_row **plan = rounds_plan(writer->rows + from, count, writer->def->order);
+    struct round_row **plan = rounds_plan(writer->rows + from, count, writer->def->postgres.order);
     bool ok = true;
 
     for (size_t i = 0; ok && i < count; i++) {
@@ -202,7 +202,8 @@ static bool chunk_send_rounds(struct chunk *chunk, size_t from, size_t until, st
                        plan[i + 1]->statement != planned->statement;
         enum rows_op op = rows_op(writer->from->rows, writer->lines[planned->row]);
         /* Rows of a table that refers to itself are checked at their statement's end. */
-        bool is_full = writer->arrays.size >= STATEMENT_BYTES && writer->def->order == ORDER_FREE;
+        bool is_full =
+            writer->arrays.size >= STATEMENT_BYTES && writer->def->postgres.order == ORDER_FREE;
 
         if (op != ROWS_WRITE && op != ROWS_DELETE) {
             ok = chunk_send_special(chunk, planned, op, err);
@@ -283,11 +284,12 @@ static bool writer_copies(const struct postgres_writer *writer)
         (writer->method != WRITE_INSERT || writer->from->rows->count < COPY_ROWS_MIN)) {
         return false;
     }
-    if (!writer->only_writes || writer->has_flags || !def->takes_copy) {
+    if (!writer->only_writes || writer->has_flags || !def->postgres.takes_copy) {
         return false;
     }
-    return def->order == ORDER_KEPT ||
-           (def->order == ORDER_FREE && (!writer->from->is_small || writer->from->has_failed));
+    return def->postgres.order == ORDER_KEPT ||
+           (def->postgres.order == ORDER_FREE &&
+            (!writer->from->is_small || writer->from->has_failed));
 }
 
 static bool chunk_try(struct chunk *chunk, size_t from, size_t until, struct err *err)

@@ -125,7 +125,7 @@ struct postgres_writer {
     bool only_writes;
     bool has_flags;
     bool may_be_unchanged_toast; /* some null, in a column that the log hasn't warned of */
-    bool has_updates;  /* rows_is_update of some row, and WARN_OF_NO_ROW is still to come */
+    bool has_updates;  /* rows_is_update of some row, and WARN_UPDATE_WITHOUT_ROW is due */
     bool needs_trying; /* STATEMENT_READ may not show that a row is refused */
 
     char *statements[STATEMENTS]; /* each is made at its first use */

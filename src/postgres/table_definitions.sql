@@ -144,6 +144,12 @@ SELECT
                   AND EXISTS (SELECT FROM unnest(polroles) r WHERE r = 0 OR pg_has_role(r, 'USAGE'))
             ) IS NOT TRUE) END),
 
+        -- DDL_RULES_0_8 of table/ddl.h, on any column.
+        CASE WHEN EXISTS (SELECT FROM pg_description
+                          WHERE objoid = c.oid AND classoid = 'pg_class'::regclass
+                            AND strpos(description, 'oncesink: rules of 0.8') > 0 OFFSET 0)
+             THEN ',"of_0_8":true' END,
+
         -- ---- for table/alter.h ----
 
         ',"root":' || to_json(CASE WHEN relispartition THEN pg_partition_root(c.oid) END),
@@ -191,6 +197,7 @@ SELECT
         ARRAY (SELECT (xmin, indisvalid) FROM pg_index WHERE indrelid = c.oid),
         ARRAY (SELECT xmin FROM pg_constraint WHERE conrelid = c.oid),
         CASE WHEN relhastriggers THEN ARRAY (SELECT xmin FROM pg_trigger WHERE tgrelid = c.oid) END,
+        ARRAY (SELECT xmin FROM pg_description WHERE objoid = c.oid),
         ARRAY (SELECT inhparent FROM pg_inherits WHERE inhrelid = c.oid)
     )::text END AS fingerprint
 FROM unnest(ARRAY[:names]) WITH ORDINALITY AS asked (name, ordinal)

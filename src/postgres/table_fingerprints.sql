@@ -16,6 +16,7 @@ SELECT
         ARRAY (SELECT (xmin, indisvalid) FROM pg_index WHERE indrelid = c.oid),
         ARRAY (SELECT xmin FROM pg_constraint WHERE conrelid = c.oid),
         CASE WHEN relhastriggers THEN ARRAY (SELECT xmin FROM pg_trigger WHERE tgrelid = c.oid) END,
+        ARRAY (SELECT xmin FROM pg_description WHERE objoid = c.oid),
         ARRAY (SELECT inhparent FROM pg_inherits WHERE inhrelid = c.oid)
     )::text END AS fingerprint
 FROM unnest(ARRAY[:names]) WITH ORDINALITY AS asked (name, ordinal)

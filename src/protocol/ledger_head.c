@@ -121,6 +121,11 @@ enum head_verdict ledger_head_judge(const struct ledger_head *head,
     if (head_is_continued(head, local, topic)) {
         return HEAD_KEEP;
     }
+    /* After a run with a mistyped topic, only the file has the edits since. */
+    if (local->batch == head->batch && local->timeline.commits > head->timeline.commits &&
+        strncmp(local->topic, topic, strcspn(topic, "/") + 1) != 0) {
+        return HEAD_CONFLICT;
+    }
     /* An old disk may have one batch more: it has died before the topic had that one. */
     if (local->batch > local->timeline_batch || strcmp(local->topic, topic) != 0) {
         return local->batch > head->batch ? HEAD_CONFLICT : HEAD_RESTORE;

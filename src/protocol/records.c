@@ -174,6 +174,7 @@ void records_translate(struct records *records, size_t index, struct translated 
         .value = record->value,
         .key_type = key.type,
         .value_type = value.type,
+        .schema_name = value.schema_name,
         .key_is_unquoted = key.is_unquoted,
     };
     record->raw = (uint32_t)records->raw_count;

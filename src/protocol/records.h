@@ -70,6 +70,7 @@ struct input_record {
 struct translated {
     struct bytes text;
     const struct field_type *type; /* as in struct raw_bytes */
+    const char *schema_name;       /* the same */
     bool is_unquoted;
 };
 
@@ -80,6 +81,8 @@ struct raw_bytes {
     /* What their schemas say about the JSON; NULL = they have none. Borrowed from the serde,
      * which keeps them until it is closed. */
     const struct field_type *key_type, *value_type;
+    /* The full name of the value's record, union branch or message; NULL = none. Borrowed, too. */
+    const char *schema_name;
     /* The key's JSON was one string, and SQL sees its text. Then 123 and null are texts. */
     bool key_is_unquoted;
 };

@@ -46,6 +46,9 @@ MUST_CHECK bool runtime_event(const struct runtime *runtime, enum ledger_event_k
                               int64_t batch, struct err *err, const char *format, ...)
     __attribute__((format(printf, 5, 6)));
 
+/* The same for warnings_pending, if there are any. `batch`: 0 = none. */
+MUST_CHECK bool runtime_commit_warnings(struct runtime *runtime, int64_t batch, struct err *err);
+
 /* list_offsets_get at one side's brokers, and group_offsets_read of the job's group. Both wait for
  * brokers until a stop ends that (loop_patience). */
 MUST_CHECK bool runtime_list_offsets(struct runtime *runtime, enum side side, enum offset_kind kind,

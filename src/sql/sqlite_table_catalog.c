@@ -215,8 +215,9 @@ bool sqlite_table_describe(struct sqlite_tables *tables, const char *table,
         ok = user_sql_check_name(table, false, err) && catalog_read(tables, table, &def, err);
     }
     if (def != NULL) {
-        def->pads_times = text != NULL && strstr(text, DDL_PADS_TIMES) != NULL;
-        def->has_whole_keys = catalog_has_whole_keys(ledger, def);
+        def->compat.pads_times = text != NULL && strstr(text, DDL_PADS_TIMES) != NULL;
+        def->compat.is_of_0_8 = text != NULL && strstr(text, DDL_RULES_0_8) != NULL;
+        def->compat.has_whole_keys = catalog_has_whole_keys(ledger, def);
         def->may_replace_columns =
             !sqlite_table_is_in_text(tables->sql, table) &&
             !catalog_finds(ledger, sqlite3_mprintf("SELECT 1 FROM sqlite_schema WHERE type = "
@@ -261,7 +262,7 @@ void sqlite_table_warn_of_two_forms(const struct sqlite_tables *tables, const st
     const char *odd = "k IN ('true', 'false') OR k GLOB '*[0-9].*0'";
 
     if (key != NULL && key->count == 1) {
-        odd = def->has_whole_keys ? "k NOT GLOB '{*'" : "k GLOB '{\"schema\":*'";
+        odd = def->compat.has_whole_keys ? "k NOT GLOB '{*'" : "k GLOB '{\"schema\":*'";
     }
     for (size_t i = 0; key != NULL && i < key->count; i++) {
         const struct column *column = &def->columns[key->columns[i]];
@@ -270,7 +271,8 @@ void sqlite_table_warn_of_two_forms(const struct sqlite_tables *tables, const st
             catalog_finds(sql->ledger, sqlite3_mprintf("SELECT %s AS k FROM %s WHERE typeof(k) = "
                                                        "'text' AND (%s)",
                                                        column->sql_name, def->name, odd))) {
-            log_warning("the table %s may have duplicate rows: two releases have written the keys "
+            warning_say(WARN_TWO_KEY_FORMS, def->subject,
+                        "the table %s may have duplicate rows: two releases have written the keys "
                         "in its column %s in different forms. To fill it again: %s",
                         def->name, column->name, advice_command("restart-from-beginning").text);
             return;
@@ -291,7 +293,7 @@ static bool catalog_add_columns(struct sqlite_tables *tables, const struct targe
 
     if (ok) {
         log_notice("output.create.columns: %s", statement);
-        target_warn_of_guesses(target);
+        target_warn_of_new_columns(target, &DIALECT_SQLITE);
         ok = ledger_event(sql->ledger, EVENT_OPERATOR, 0, wall_ms, err, "output.create.columns: %s",
                           statement);
     }
@@ -348,7 +350,8 @@ static bool catalog_add_table(struct sqlite_tables *tables, struct target *targe
 
     (void)text_count_columns(sql->text, target->name, &other);
     if (other != NULL && targets->count == 1) {
-        log_warning("%s defines the table %s, but the records go into a new one, %s: is "
+        warning_say(WARN_UNUSED_TABLE, 0,
+                    "%s defines the table %s, but the records go into a new one, %s: is "
                     "output.table = %s meant?",
                     sql->file, other, target->name, other);
     }
@@ -361,9 +364,10 @@ static bool catalog_add_table(struct sqlite_tables *tables, struct target *targe
     }
     if (ok && targets->config->table.create_tables) {
         log_notice("output.create.tables: %s", statement);
-        target_warn_of_guesses(target);
+        target_warn_of_new_columns(target, &DIALECT_SQLITE);
     } else if (ok && targets->config->table.key == TABLE_KEY_KEY) {
-        log_warning("%s is created with only the kafka_ columns, and without the key that "
+        warning_say(WARN_TABLE_WITHOUT_KEY, 0,
+                    "%s is created with only the kafka_ columns, and without the key that "
                     "output.table.key needs. Drop it, and set output.create.tables = true",
                     target->name);
     }

@@ -87,7 +87,7 @@ static void lists_add_value(struct lists *lists, const struct column *column, si
     if (column->source == FROM_FIELD) {
         strbuf_list(&lists->equal, " AND ", "(substr(?%zu, %zu, 1) = 'k' OR %s IS ?%zu)", flags, at,
                     name, at);
-    } else if (column->source != FROM_VALUE && column->source != FROM_KEY) {
+    } else if (column->source < FROM_KEY || column->source == FROM_DELETED) {
         strbuf_list(&lists->deleted, ", ", "%s = ?%zu", name, at);
     }
 }
@@ -119,7 +119,8 @@ static void lists_init(struct lists *lists, const struct sqlite_writer *writer, 
             strbuf_list(&lists->parts, ", ", "?%zu AS %s", at, name);
         }
         if (table_key_has(writer->table->key, i) ||
-            (column->source != FROM_FIELD && column->source != FROM_VALUE)) {
+            (column->source != FROM_FIELD && column->source != FROM_VALUE &&
+             column->source != FROM_HEADERS)) {
             strbuf_list(&lists->copied, ", ", "?%zu", flags + at);
         } else {
             strbuf_list(&lists->copied, ", ", "%s", name);
@@ -478,7 +479,7 @@ static bool row_may_have_unchanged_toast(const struct row *row, const struct tab
 {
     for (size_t i = 0; row->key != NULL && i < def->count; i++) {
         if (row->cells[i].may_be_unchanged_toast &&
-            !was_warned(def->columns[i].warned, WARN_OF_NULL)) {
+            warning_is_due(WARN_ERASED_VALUE, def->columns[i].subject)) {
             return true;
         }
     }
@@ -494,7 +495,8 @@ static bool writer_write(const struct sqlite_writer *writer, struct row *row, st
     bool is_partial = false;
     bool may_lose = false;
     bool is_there = false;
-    bool expects_row = row->may_have_new_key && !was_warned(def->warned, WARN_OF_NO_ROW);
+    bool expects_row =
+        row->may_have_new_key && warning_is_due(WARN_UPDATE_WITHOUT_ROW, def->subject);
     bool needs_lookup;
 
     for (size_t i = 0; row->key != NULL && i < def->count; i++) {
@@ -502,7 +504,8 @@ static bool writer_write(const struct sqlite_writer *writer, struct row *row, st
 
         is_partial |= kind == CELL_KEPT || kind == CELL_UNAVAILABLE ||
                       (kind == CELL_ABSENT && def->columns[i].generation != GENERATED_STORED);
-        may_lose |= kind == CELL_MISSING && !was_warned(def->columns[i].warned, WARN_OF_DEFAULT);
+        may_lose |=
+            kind == CELL_MISSING && warning_is_due(WARN_MISSING_FIELD, def->columns[i].subject);
         unavailable = kind == CELL_UNAVAILABLE ? &def->columns[i] : unavailable;
     }
     /* A lookup for missing fields is done for the first LOOKUPS_MAX such rows of a run. */

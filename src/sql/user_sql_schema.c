@@ -13,6 +13,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "table/target.h"
+#include "table/warning.h"
 
 #include <inttypes.h>
 #include <search.h>
@@ -303,7 +304,8 @@ static bool tell_new_table(struct user_sql *sql, const char *table, int64_t wall
                         "SELECT min(sum(records), ?) FROM oncesink_batch", records);
     }
     if (ok && records > 0) {
-        log_warning("%s: the table %s is new and empty; the job has already read %" PRId64
+        warning_say(WARN_LATE_LEDGER_TABLE, 0,
+                    "%s: the table %s is new and empty; the job has already read %" PRId64
                     " records, which won't come into it. If some belong there, fill it from the "
                     "beginning: %s",
                     sql->file, table, records, advice_command("restart-from-beginning").text);

@@ -411,7 +411,25 @@ static int set_aside_add(sqlite3_vtab *table, int argc, sqlite3_value **argv,
     return SQLITE_OK;
 }
 
-/* ---- batch_time() ---- */
+/* ---- functions of the batch ---- */
+
+/* value_schema(TOPIC, PARTITION, OFFSET). A column of `batch` could make a join ambiguous. */
+static void value_schema_function(sqlite3_context *context, int argc, sqlite3_value **argv)
+{
+    const struct batch_run *run = ((const struct user_sql *)sqlite3_user_data(context))->run;
+    const int64_t range =
+        run == NULL ? -1
+                    : batch_find_range(run->batch, value_text(argv[0]), sqlite3_value_int(argv[1]));
+    const int64_t found =
+        range < 0 ? -1 : records_find(run->records, (size_t)range, sqlite3_value_int64(argv[2]));
+
+    (void)argc;
+    if (found >= 0) {
+        sqlite3_result_text(context,
+                            records_raw(run->records, &run->records->items[found]).schema_name, -1,
+                            SQLITE_STATIC);
+    }
+}
 
 static void batch_time_function(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
@@ -461,6 +479,8 @@ bool user_sql_add_tables(struct user_sql *sql, struct err *err)
         user_sql_headers_add(db) && user_sql_strings_add(db) &&
         sqlite3_create_function(db, "batch_time", 0, flags, sql, batch_time_function, NULL, NULL) ==
             SQLITE_OK &&
+        sqlite3_create_function(db, "value_schema", 3, flags, sql, value_schema_function, NULL,
+                                NULL) == SQLITE_OK &&
         user_sql_changes_add(sql) && user_sql_json_add(db, &sql->json)) {
         return true;
     }

@@ -11,7 +11,11 @@
 
 #include <yyjson.h>
 
-enum { ITEMS_MAX = 100 }; /* later ones are found again when these have run */
+enum {
+    ITEMS_MAX = 100, /* later ones are found again when these have run */
+    MISFITS_MIN =
+        5, /* fewer values without a schema may be odd ones, for which no column changes */
+};
 
 /* ---- the items ---- */
 
@@ -30,15 +34,13 @@ void alter_reset(struct alter *alter)
     free(alter->items);
     *alter = (struct alter){.settings = alter->settings,
                             .was_refused = alter->was_refused,
-                            .given_up = alter->given_up,
-                            .told = alter->told};
+                            .given_up = alter->given_up};
 }
 
 void alter_deinit(struct alter *alter)
 {
     alter_reset(alter);
     strlist_deinit(&alter->given_up);
-    strlist_deinit(&alter->told);
 }
 
 bool alter_should_run(const struct alter *alter, const struct alteration *item)
@@ -65,6 +67,8 @@ static void alter_add(struct alter *alter, struct alteration item)
     for (size_t i = 0; is_new && i < alter->count; i++) {
         is_new = strcmp(alter->items[i].statement, item.statement) != 0 &&
                  !alteration_covers(&alter->items[i], &item);
+        /* An item from the ledger is told, too, once this process has seen its cause. */
+        alter->items[i].is_migration |= !is_new && item.is_migration;
     }
     if (!is_new) {
         alteration_deinit(&item);
@@ -157,7 +161,7 @@ static void alter_check_type(struct alter *alter, const struct table_def *def,
     if (wider != FIELD_ANY) {
         alter_add_type(alter, def, column, wider, item);
         if (item.is_migration || (alter->settings->alter_columns && !column->is_domain)) {
-            (void)warn_once(&column->warned, WARN_OF_CUT); /* it would name the statement, too */
+            warning_mute(WARN_CUT_VALUES, column->subject); /* it would name the statement, too */
         }
     } else if (is_of_mysql && old_kind == FIELD_BOOLEAN && type->kind == FIELD_INT16 &&
                column->kind == COLUMN_BOOLEAN && !def->dialect->is_ledger) {
@@ -168,7 +172,7 @@ static void alter_check_type(struct alter *alter, const struct table_def *def,
         alter_add_type(alter, def, column, type->kind, item);
     } else if (alter->settings->alter_columns && column_unrounded(column) == type->kind &&
                column_may_gain_digits(def, column)) {
-        (void)warn_once(&column->warned, WARN_OF_CUT); /* alter_check_digits prevents the cut */
+        warning_mute(WARN_CUT_VALUES, column->subject); /* alter_check_digits prevents the cut */
     }
 }
 
@@ -279,7 +283,7 @@ static void alter_check_digits(struct alter *alter, const struct table_def *def,
         } else if (place++ > column->size && text.at[i] != '0') {
             const struct alteration item = {
                 .need = column_may_gain_digits(def, column) ? ALTER_WIDENS : ALTER_BY_HAND,
-                .is_migration = !was_warned(column->warned, WARN_OF_CUT)};
+                .is_migration = warning_is_due(WARN_CUT_VALUES, column->subject)};
 
             alter_add_type(alter, def, column, column_unrounded(column), item);
             return;
@@ -309,6 +313,37 @@ static void alter_check_guess(struct alter *alter, const struct table_def *def,
     }
 }
 
+/* With output.table.rules = append, the column has got NULL, and only kafka_raw has the value. */
+static void alter_check_misfit(struct alter *alter, const struct table_def *def,
+                               const struct column *column, struct field field)
+{
+    const struct field_type *type = column->is_list ? field_type_item(field.type) : field.type;
+    const enum field_kind kind = type == NULL ? FIELD_ANY : type->kind;
+    const bool is_float = kind == FIELD_FLOAT32 || kind == FIELD_FLOAT64; /* NaN is a string */
+    const bool is_number = is_float || yyjson_is_raw(field.json) ||
+                           (column->is_list && yyjson_is_raw(yyjson_arr_get_first(field.json)));
+    struct alteration item = {.need = ALTER_BY_HAND, .is_migration = true};
+
+    if ((field.type == NULL || field.type->kind == FIELD_ANY) && column->misfits < MISFITS_MIN) {
+        return;
+    }
+    if (column->is_list && !yyjson_is_arr(field.json)) {
+        char *json = mem_print("jsonb USING to_jsonb(%s)", column->sql_name);
+
+        item.statement = def->dialect->retype(def, column, json);
+        alter_add(alter, item);
+        free(json);
+    } else if (column->kind == COLUMN_INTEGER && (is_number || def->dialect->is_ledger)) {
+        item.need = is_number && compat_names_events(def) ? ALTER_WIDENS : ALTER_BY_HAND;
+        /* In SQLite, a float's column takes any value. */
+        alter_add_type(alter, def, column, def->dialect->is_ledger ? FIELD_FLOAT64 : FIELD_DECIMAL,
+                       item);
+    } else if (column->kind == COLUMN_BOOLEAN || column->kind == COLUMN_BYTES ||
+               (column->kind >= COLUMN_INTEGER && column->kind <= COLUMN_DECIMAL && !is_number)) {
+        alter_add_type(alter, def, column, FIELD_TEXT, item);
+    }
+}
+
 void alter_check_values(struct alter *alter, const struct table_def *def,
                         const struct change *change, const struct row *row)
 {
@@ -316,6 +351,12 @@ void alter_check_values(struct alter *alter, const struct table_def *def,
     bool may_be_guessed = change->row.type == NULL &&
                           (alter->settings->create_tables || alter->settings->create_columns);
 
+    for (size_t i = 0; row->has_misfit && i < def->count; i++) {
+        if (def->columns[i].misfits > 0 && !cell_has_value(&row->cells[i]) &&
+            row->fields[i].json != NULL && !yyjson_is_null(row->fields[i].json)) {
+            alter_check_misfit(alter, def, &def->columns[i], row->fields[i]);
+        }
+    }
     if (!def->dialect->checks_values || !change_writes_row(change) ||
         !(is_typed || may_be_guessed)) {
         return;
@@ -373,7 +414,7 @@ static bool key_has_gained(const struct table_def *def, enum table_key_setting s
     size_t size = yyjson_obj_size(change->key.json);
     bool has_joined = false;
 
-    if (primary == NULL || size <= primary->count || def->primary_name == NULL ||
+    if (primary == NULL || size <= primary->count || def->postgres.primary_name == NULL ||
         field_map_key(def) != NULL || !change->is_debezium || change->key.type == NULL ||
         key_count_fields(def, primary, change) != primary->count) {
         return false;
@@ -393,7 +434,7 @@ static struct alteration key_alteration(const struct table_def *def, const struc
 {
     yyjson_obj_iter names = yyjson_obj_iter_with(change->key.json);
     struct alteration item = {.is_migration = true};
-    char *constraint = strbuf_quote(def->primary_name, '"');
+    char *constraint = strbuf_quote(def->postgres.primary_name, '"');
     struct buffer list = {0};
 
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
@@ -405,7 +446,7 @@ static struct alteration key_alteration(const struct table_def *def, const struc
     }
     item.statement =
         mem_print("ALTER TABLE %s DROP CONSTRAINT %s, ADD CONSTRAINT %s PRIMARY KEY (%s)%s",
-                  def->primary_table, constraint, constraint, strbuf_text(&list),
+                  def->postgres.primary_table, constraint, constraint, strbuf_text(&list),
                   def->keys[0].is_deferrable ? " DEFERRABLE" : "");
     buffer_deinit(&list);
     free(constraint);
@@ -444,10 +485,11 @@ static void alter_warn_of_null_keys(const struct table_def *def, const struct al
         const struct column *column = table_def_column(def, name, strlen(name), 0);
 
         if (column != NULL && !column->is_required) {
-            log_warning("%s: the new key needs the column %s in older rows, too; see "
+            warning_say(WARN_NULL_IN_NEW_KEY, 0,
+                        "%s: the new key needs the column %s in older rows, too; see "
                         "oncesink-drift(7), A changed key. If the source's migration gave them "
                         "all one VALUE, first run: UPDATE %s SET %s = VALUE WHERE %s IS NULL",
-                        def->name, column->name, def->primary_table, column->sql_name,
+                        def->name, column->name, def->postgres.primary_table, column->sql_name,
                         column->sql_name);
         }
     }
@@ -458,7 +500,8 @@ void alter_give_up(struct alter *alter, const struct table_def *def, const struc
 {
     if (why != NULL) {
         alter->was_refused = true;
-        log_warning("output.alter.columns: %s stays as it is, and may refuse rows or cut their "
+        warning_say(WARN_REFUSED_ALTER, 0,
+                    "output.alter.columns: %s stays as it is, and may refuse rows or cut their "
                     "values: %s. Remove that cause, then run: %s",
                     def->name, why, item->statement);
         alter_warn_of_null_keys(def, item);
@@ -480,15 +523,18 @@ void alter_warn(struct alter *alter, const struct table_def *def, bool is_refuse
 
     for (size_t i = 0; i < alter->count; i++) {
         const struct alteration *item = &alter->items[i];
+        const uint64_t subject = warning_subject(item->statement);
 
         if ((is_refused || item->is_migration) && !alter_should_run(alter, item) &&
             !strlist_has(&alter->given_up, item->statement) &&
-            !strlist_has(&alter->told, item->statement)) {
-            log_warning("%s can't take all values that its records may have. %s%s: %s", def->name,
-                        def->dialect->is_ledger ? DIALECT_STOP_FIRST : "", ADVICE[item->need],
-                        item->statement);
+            warning_is_due(WARN_COLUMN_TOO_NARROW, subject)) {
+            warning_say(WARN_COLUMN_TOO_NARROW, subject,
+                        "%s can't take all values that its records may have. %s%s: %s", def->name,
+                        def->dialect->is_ledger ? DIALECT_STOP_FIRST
+                            "The column must be in no view or index meanwhile. "
+                                                : "",
+                        ADVICE[item->need], item->statement);
             alter_warn_of_null_keys(def, item);
-            strlist_add(&alter->told, mem_text(item->statement));
         }
     }
 }

@@ -46,7 +46,7 @@ struct alter {
 
     /* Private to alter.c. */
     uintptr_t checked_schema;
-    struct strlist given_up, told; /* statements */
+    struct strlist given_up; /* statements */
 };
 
 void alter_deinit(struct alter *alter);
@@ -60,7 +60,8 @@ void alter_reset(struct alter *alter);
 void alter_check_types(struct alter *alter, struct table_def *def, const struct change *change,
                        const struct source_table *source);
 
-/* After row_make has succeeded. Also notices a value that contradicts a guessed type. */
+/* After row_make has succeeded. Also notices a value that contradicts a guessed type, and a column
+ * that output.table.rules = append leaves empty. */
 void alter_check_values(struct alter *alter, const struct table_def *def,
                         const struct change *change, const struct row *row);
 

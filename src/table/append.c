@@ -1,20 +1,18 @@
 #include "table/append.h"
 
 #include "config/config_table.h"
-#include "table/ddl.h"
+#include "table/compat.h"
+
+#include <yyjson.h>
 
 void append_define(struct table_def *def, const struct table_settings *settings)
 {
     def->is_appended = settings->rules == TABLE_RULES_APPEND;
-    for (size_t i = 0; def->is_appended && i < def->count; i++) {
-        struct column *column = &def->columns[i];
-
-        if (column_source_of(column->name) == FROM_RAW && column->generation == GENERATED_NEVER) {
-            column->source = FROM_RAW;
-            def->parts[FROM_RAW] = column;
-        }
-        /* These warnings tell of lost values. WARN_OF_RAW takes their place. */
-        column->warned |= 1ULL << WARN_OF_GUESS | 1ULL << WARN_OF_NAME;
+    if (def->is_appended) {
+        table_def_take_column(def, FROM_RAW);
+    }
+    if (compat_names_events(def)) {
+        table_def_take_column(def, FROM_SCHEMA);
     }
 }
 
@@ -96,6 +94,80 @@ bool append_check_table(const struct table_def *def, const struct table_settings
     return append_check_bytes(def, def->parts[FROM_KEY], err) &&
            append_check_bytes(def, def->parts[FROM_RAW], err) &&
            append_check_columns(def, settings, err);
+}
+
+/* `before` may have made-up values beside the key. Its schema also describes a key without one. */
+void append_read_event(struct change *change, const struct table_def *def,
+                       const struct table_settings *settings)
+{
+    if (settings->rules != TABLE_RULES_APPEND || (def != NULL && !compat_names_events(def))) {
+        return;
+    }
+    if (change->row.type != NULL && change->row.type->branch != NULL) {
+        change->row.type = change->row.type->branch;
+    }
+    if (change->op != CHANGE_DELETE) {
+        return;
+    }
+    if (change_part_is_null(&change->key)) {
+        change->row = change->before;
+    } else if (yyjson_is_obj(change->key.json)) {
+        change->row = change->key;
+        change->row.type = change->key.type != NULL ? change->key.type : change->before.type;
+    }
+}
+
+bool append_add_columns(struct ddl *ddl, const struct table_def *def, const struct change *change)
+{
+    bool lacks = def->is_appended && (def->parts[FROM_KEY] == NULL || !table_def_keeps_value(def));
+
+    if (lacks) {
+        (void)ddl_add_record_columns(ddl, def, def->dialect); /* append_check_table has tried it */
+    }
+    if (!compat_names_events(def)) {
+        return lacks;
+    }
+    if (change->schema_name != NULL && def->parts[FROM_SCHEMA] == NULL) {
+        lacks |= ddl_add_part(ddl, def, def->dialect, FROM_SCHEMA) != NULL;
+    }
+    if (change->event != NULL && table_def_column(def, "op", strlen("op"), 0) == NULL &&
+        table_def_column_alike(def, "op") == NULL) {
+        lacks |= ddl_add_op(ddl, def, def->dialect);
+    }
+    return lacks;
+}
+
+/* kafka_raw has the name of a schema in Connect's envelope. */
+void append_warn_of_types(const struct table_def *def, const struct change *change, uint64_t *first)
+{
+    struct ddl ddl = {0};
+    struct ddl_column *column;
+    char *statement = NULL;
+    uint64_t type;
+
+    if (!def->is_appended || def->parts[FROM_SCHEMA] != NULL || change->schema_name == NULL ||
+        (!change->is_decoded && (def->map == NULL || !def->map->may_exclude))) {
+        return;
+    }
+    type = warning_subject(change->schema_name);
+    *first = *first == 0 ? type : *first;
+    if (type == *first || !warning_is_due(WARN_UNKNOWN_EVENT_TYPE, def->subject)) {
+        return;
+    }
+    column = ddl_add_part(&ddl, def, def->dialect, FROM_SCHEMA);
+    if (column != NULL) {
+        column->has_comment = true;
+        statement = ddl_statement(&ddl, def, def->name, def->dialect);
+    }
+    warning_say(WARN_UNKNOWN_EVENT_TYPE, def->subject,
+                "%s doesn't tell the types of its events, and '%s' has several, such as %.200s. "
+                "%sTo keep them from now on, %s%s",
+                def->name, change->topic, change->schema_name,
+                def->dialect->is_ledger ? DIALECT_STOP_FIRST : "",
+                statement != NULL ? "run: " : "fill a new table with another job.name",
+                statement != NULL ? statement : "");
+    free(statement);
+    ddl_deinit(&ddl);
 }
 
 bool append_check_format(const struct config *config, const struct change *change, struct err *err)

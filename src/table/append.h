@@ -8,14 +8,29 @@
 
 #include "change/change.h"
 #include "config/config.h"
-#include "table/table_def.h"
+#include "table/ddl.h"
 
-/* For a new definition: sets `is_appended`, and finds kafka_raw. */
+/* For a new definition: sets `is_appended`, and finds kafka_raw and kafka_schema. */
 void append_define(struct table_def *def, const struct table_settings *settings);
 
 /* ERR_SETTINGS: the table can't take each record. */
 MUST_CHECK bool append_check_table(const struct table_def *def,
                                    const struct table_settings *settings, struct err *err);
+
+/* After change_read, if compat_names_events or the table is missing (`def` is NULL). A union's
+ * branch gets its types. A delete's `row` becomes the fields of its key, so that a query for a
+ * row's history finds it; without a key, the old row. */
+void append_read_event(struct change *change, const struct table_def *def,
+                       const struct table_settings *settings);
+
+/* Adds the columns that the table lacks for this record, apart from those for its fields. True:
+ * there are some. */
+bool append_add_columns(struct ddl *ddl, const struct table_def *def, const struct change *change);
+
+/* Warns if the table has no kafka_schema, and the topic has two types of values. *first: the
+ * topic's first type, which the caller keeps; 0 at first. */
+void append_warn_of_types(const struct table_def *def, const struct change *change,
+                          uint64_t *first);
 
 /* For a record whose table is missing. ERR_DECISION: value.format may have been forgotten. */
 MUST_CHECK bool append_check_format(const struct config *config, const struct change *change,

@@ -88,12 +88,10 @@ bool cell_is_placeholder(struct bytes text)
 
 static void warn_of_placeholder(const struct table_def *def, struct column *column)
 {
-    if (warn_once(&column->warned, WARN_OF_PLACEHOLDER)) {
-        log_warning(
-            "%s: the column %s gets Debezium's placeholder for a large value, as each record "
-            "is a new row. For the value itself, set " CELL_WHOLE_ROWS " in the source",
-            def->name, column->name);
-    }
+    warning_say(WARN_PLACEHOLDER, column->subject,
+                "%s: the column %s gets Debezium's placeholder for a large value, as each record "
+                "is a new row. For the value itself, set " CELL_WHOLE_ROWS " in the source",
+                def->name, column->name);
 }
 
 /* ---- SQLite's types ---- */
@@ -190,27 +188,24 @@ static void warn_of_form(const struct cell_rules *rules, struct column *column, 
     const char *text = yyjson_get_str(json);
     size_t size = yyjson_get_len(json);
 
-    if (text == NULL || was_warned(column->warned, WARN_OF_FORM)) {
+    if (text == NULL) {
         return;
     }
-    if (column->kind == COLUMN_JSON && size >= 2 && strchr("{[", text[0]) != NULL &&
-        text[size - 1] == text[0] + 2 && warn_once(&column->warned, WARN_OF_FORM)) {
-        copy_warning_add(
-            rules->def->warnings, COPY_AMBIGUOUS_VALUE,
-            "%s: the column %s gets a string with JSON in it, which stays one JSON string. "
-            "To store the document, set output.table.types = debezium, or write SQL with "
-            "json(value ->> 'FIELD')",
-            rules->def->name, column->name);
+    if (column->kind == COLUMN_JSON && !compat_names_events(rules->def) && size >= 2 &&
+        strchr("{[", text[0]) != NULL && text[size - 1] == text[0] + 2) {
+        warning_say(WARN_JSON_IN_STRING, column->subject,
+                    "%s: the column %s gets a string with JSON in it, which stays one JSON string. "
+                    "To store the document, set output.table.types = debezium, or write SQL with "
+                    "json(value ->> 'FIELD')",
+                    rules->def->name, column->name);
     }
     if (column->kind == COLUMN_DECIMAL && rules->change->is_debezium &&
-        rules->change->row.type == NULL && size % 4 == 0 && strchr(text, '.') == NULL &&
-        warn_once(&column->warned, WARN_OF_FORM)) {
-        copy_warning_add(
-            rules->def->warnings, COPY_AMBIGUOUS_VALUE,
-            "%s: the column %s gets \"%.40s\" as it is, but that may be a decimal in "
-            "base64, as Debezium writes it by default. If so, set output.table.types = "
-            "debezium",
-            rules->def->name, column->name, text);
+        rules->change->row.type == NULL && size % 4 == 0 && strchr(text, '.') == NULL) {
+        warning_say(WARN_BASE64_DECIMAL, column->subject,
+                    "%s: the column %s gets \"%.40s\" as it is, but that may be a decimal in "
+                    "base64, as Debezium writes it by default. If so, set output.table.types = "
+                    "debezium",
+                    rules->def->name, column->name, text);
     }
 }
 
@@ -222,14 +217,12 @@ static void warn_of_encoding(const struct table_def *def, struct column *column,
     const char *text = yyjson_get_str(field.json);
     bool is_hex = text != NULL && text[0] != '\0' && text[strspn(text, "0123456789abcdef")] == '\0';
 
-    if ((item != NULL ? item->kind == FIELD_TEXT : is_hex) &&
-        warn_once(&column->warned, WARN_OF_FORM)) {
-        copy_warning_add(
-            def->warnings, COPY_AMBIGUOUS_VALUE,
-            "%s: the column %s is for bytes, but Debezium sends a string in an unknown "
-            "encoding, so it may get other bytes than the source has. Leave the "
-            "connector's binary.handling.mode at its default, bytes",
-            def->name, column->name);
+    if ((item != NULL ? item->kind == FIELD_TEXT : is_hex)) {
+        warning_say(WARN_UNKNOWN_ENCODING, column->subject,
+                    "%s: the column %s is for bytes, but Debezium sends a string in an unknown "
+                    "encoding, so it may get other bytes than the source has. Leave the "
+                    "connector's binary.handling.mode at its default, bytes",
+                    def->name, column->name);
     }
 }
 
@@ -255,8 +248,9 @@ static bool cell_sorts_as_text(const struct cell *cell, const struct table_def *
 
 void cell_note_version(const struct cell *cell, const struct table_def *def, struct column *column)
 {
-    if (cell_sorts_as_text(cell, def, column) && warn_once(&column->warned, WARN_OF_VERSION)) {
-        log_warning("%s: the versions in the column %s are compared as text, so \"9\" is newer "
+    if (cell_sorts_as_text(cell, def, column)) {
+        warning_say(WARN_TEXT_VERSION, column->subject,
+                    "%s: the versions in the column %s are compared as text, so \"9\" is newer "
                     "than \"10\". Unless all have one length and one time zone, older rows may "
                     "stay: for output.table.version, take %s, and refill the table",
                     def->name, column->name,
@@ -276,13 +270,12 @@ void cell_note_field_name(const struct table_def *def, struct column *column, st
     hash = bytes_fnv(BYTES_FNV_FIRST, name);
     if (column->field_hash == 0) {
         column->field_hash = hash;
-    } else if (column->field_hash != hash && warn_once(&column->warned, WARN_OF_NAME)) {
-        copy_warning_add(
-            def->warnings, COPY_NAME_CLASH,
-            "%s: the field %.*s shares the column %s with another field, as PostgreSQL "
-            "truncates names at 63 bytes. Their values get mixed or lost: give the fields "
-            "shorter names in the source",
-            def->name, err_fit(name.at, 200), name.at, column->name);
+    } else if (column->field_hash != hash && !def->is_appended) { /* kafka_raw has both */
+        warning_say(WARN_TRUNCATED_NAME, column->subject,
+                    "%s: the field %.*s shares the column %s with another field, as PostgreSQL "
+                    "truncates names at 63 bytes. Their values get mixed or lost: give the fields "
+                    "shorter names in the source",
+                    def->name, err_fit(name.at, 200), name.at, column->name);
     }
 }
 
@@ -319,12 +312,12 @@ static void warn_of_cut(const struct table_def *def, struct column *column,
                         const struct field_type *type)
 {
     if (type != NULL && column_is_narrower(column, type) &&
-        warn_once(&column->warned, WARN_OF_CUT)) {
+        warning_is_due(WARN_CUT_VALUES, column->subject)) {
         char *wider = def->dialect->type_for(
             &(struct ddl_column){.kind = type->kind, .is_list = column->is_list});
 
-        copy_warning_add(
-            def->warnings, COPY_NARROW_COLUMN,
+        warning_say(
+            WARN_CUT_VALUES, column->subject,
             "%s: the column %s, a %s, keeps less than its field's type has, so values are "
             "rounded or truncated. To keep them from now on: ALTER TABLE %s ALTER %s TYPE %s",
             def->name, column->name, column->type, def->root_name, column->sql_name, wider);
@@ -339,13 +332,12 @@ static void warn_of_scale(const struct table_def *def, struct column *column,
     if (field_type_item(type) != NULL) {
         type = field_type_item(type);
     }
-    if (type != NULL && type->has_unusable_scale && type->kind == FIELD_BYTES &&
-        warn_once(&column->warned, WARN_OF_FORM)) {
-        copy_warning_add(def->warnings, COPY_AMBIGUOUS_VALUE,
-                         "%s: the column %s gets a decimal's bytes, not its number, since the "
-                         "scale is out of range. Debezium sends that for a negative scale. Set "
-                         "decimal.handling.mode=string, and fill a new table with a numeric column",
-                         def->name, column->name);
+    if (type != NULL && type->has_unusable_scale && type->kind == FIELD_BYTES) {
+        warning_say(WARN_DECIMAL_AS_BYTES, column->subject,
+                    "%s: the column %s gets a decimal's bytes, not its number, since the "
+                    "scale is out of range. Debezium sends that for a negative scale. Set "
+                    "decimal.handling.mode=string, and fill a new table with a numeric column",
+                    def->name, column->name);
     }
 }
 
@@ -421,19 +413,19 @@ static void warn_of_guess(const struct cell_rules *rules, struct column *column,
     const struct table_def *def = rules->def;
     char *statement;
 
-    if (column->kind == COLUMN_TEXT || column->is_list ||
+    if (column->kind == COLUMN_TEXT || column->is_list || def->is_appended ||
         !guess_changes_value(rules, column, in_key, cell) ||
-        !warn_once(&column->warned, WARN_OF_GUESS)) {
+        !warning_is_due(WARN_GUESSED_TYPE, column->subject)) {
         return;
     }
     statement = def->dialect->retype(def, column, "text");
-    copy_warning_add(def->warnings, COPY_GUESSED_TYPE,
-                     "%s: the column %s can't keep \"%.40s\" as it is. Its type, %s, may be "
-                     "guessed from earlier values. %sTo keep such values from now on: %s",
-                     def->name, column->name, cell->text.at, column->type,
-                     def->dialect->is_ledger ? DIALECT_STOP_FIRST : "",
-                     statement != NULL ? statement
-                                       : "create a table with TEXT there, and fill that one");
+    warning_say(WARN_GUESSED_TYPE, column->subject,
+                "%s: the column %s can't keep \"%.40s\" as it is. Its type, %s, may be "
+                "guessed from earlier values. %sTo keep such values from now on: %s",
+                def->name, column->name, cell->text.at, column->type,
+                def->dialect->is_ledger ? DIALECT_STOP_FIRST : "",
+                statement != NULL ? statement
+                                  : "create a table with TEXT there, and fill that one");
     free(statement);
 }
 
@@ -442,8 +434,9 @@ static void warn_of_text(const struct cell_rules *rules, struct column *column, 
 {
     if ((yyjson_is_raw(json) || yyjson_is_bool(json)) &&
         (rules->settings->create_tables || rules->settings->create_columns) &&
-        !rules->def->is_appended && warn_once(&column->warned, WARN_OF_GUESS)) {
-        log_warning("%s: the column %s stores a number or a boolean as text. To keep each value's "
+        !rules->def->is_appended) {
+        warning_say(WARN_NUMBER_AS_TEXT, column->subject,
+                    "%s: the column %s stores a number or a boolean as text. To keep each value's "
                     "type, fill a new table with another job.name and --append",
                     rules->def->name, column->name);
     }

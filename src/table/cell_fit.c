@@ -31,7 +31,7 @@ bool cell_fit_is_text(struct bytes bytes)
                              text_valid(bytes.at + ascii, size - ascii) == size - ascii);
 }
 
-static bool text_is_bracketed(struct bytes text)
+bool cell_fit_is_bracketed(struct bytes text)
 {
     return text.size >= 2 && ((text.at[0] == '{' && text.at[text.size - 1] == '}') ||
                               (text.at[0] == '[' && text.at[text.size - 1] == ']'));
@@ -137,6 +137,20 @@ static bool number_fits_integer(const struct column *column, struct bytes number
     return column_type_begins(column, "bigint") || (integer >= INT32_MIN && integer <= INT32_MAX);
 }
 
+static bool list_fits_integers(const struct column *column, yyjson_val *list)
+{
+    yyjson_arr_iter items = yyjson_arr_iter_with(list);
+    bool fits = true;
+
+    for (yyjson_val *item; fits && (item = yyjson_arr_iter_next(&items)) != NULL;) {
+        const struct bytes number = {.at = yyjson_get_raw(item),
+                                     .size = (int64_t)yyjson_get_len(item)};
+
+        fits = number.at == NULL || number_fits_integer(column, number);
+    }
+    return fits;
+}
+
 static enum cell_fit fit_real(const struct column *column, const struct cell *cell,
                               enum field_kind kind)
 {
@@ -215,7 +229,8 @@ static enum cell_fit fit_postgres(const struct cell *cell, const struct column *
     bool fits = true;
 
     if (column->is_list || column->kind == COLUMN_JSON) {
-        fits = (!column->is_list || yyjson_is_arr(json)) && json_fits_postgres(json, 0);
+        fits = (!column->is_list || yyjson_is_arr(json)) && json_fits_postgres(json, 0) &&
+               (column->kind != COLUMN_INTEGER || list_fits_integers(column, json));
     } else if (column->kind == COLUMN_TEXT) {
         if (column->size > 0 && text_count_letters(cell->text) > column->size) {
             return FIT_NONE;
@@ -248,7 +263,7 @@ static enum cell_fit fit_sqlite(const struct cell *cell, const struct column *co
     }
     if (yyjson_is_str(json)) {
         return fit_exact_if(
-            !text_is_bracketed(cell->text) && cell->kind == CELL_TEXT &&
+            !cell_fit_is_bracketed(cell->text) && cell->kind == CELL_TEXT &&
             (keeps_texts ||
              cell->text.at[strspn(cell->text.at, "0123456789+-.eE \t\r\n")] != '\0'));
     }

@@ -21,4 +21,7 @@ enum cell_fit cell_fit(const struct cell *cell, const struct dialect *dialect,
 /* True: the bytes are UTF-8, without U+0000. */
 bool cell_fit_is_text(struct bytes bytes);
 
+/* True: a reader of SQLite takes the text for an object or an array. */
+bool cell_fit_is_bracketed(struct bytes text);
+
 #endif

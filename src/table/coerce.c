@@ -93,25 +93,22 @@ static void warn_of_zone(const struct coercion *coercion)
 {
     struct column *column = coercion->column;
 
-    if (was_warned(column->warned, WARN_OF_ZONE)) {
-        return;
+    if (column->kind == COLUMN_TIMESTAMP && warning_is_due(WARN_DROPPED_ZONE, column->subject) &&
+        has_offset(coercion->value)) {
+        warning_say(WARN_DROPPED_ZONE, column->subject,
+                    "%s: the column %s has no time zone, so PostgreSQL drops that of %.*s. Make it "
+                    "a timestamptz to keep the moment",
+                    coercion->def->name, column->name, (int)coercion->value.size,
+                    coercion->value.at);
     }
-    if (column->kind == COLUMN_TIMESTAMP && has_offset(coercion->value) &&
-        warn_once(&column->warned, WARN_OF_ZONE)) {
-        copy_warning_add(
-            coercion->def->warnings, COPY_AMBIGUOUS_VALUE,
-            "%s: the column %s has no time zone, so PostgreSQL drops that of %.*s. Make it "
-            "a timestamptz to keep the moment",
-            coercion->def->name, column->name, (int)coercion->value.size, coercion->value.at);
-    }
-    if (column->kind == COLUMN_INSTANT && !coercion->def->is_utc && has_no_zone(coercion->value) &&
-        warn_once(&column->warned, WARN_OF_ZONE)) {
-        copy_warning_add(
-            coercion->def->warnings, COPY_AMBIGUOUS_VALUE,
-            "%s: the column %s gets %.*s, which has no zone, so PostgreSQL takes it for "
-            "its own local time. For UTC put a Z after it, or add "
-            "options=-cTimeZone%%3DUTC to output.database",
-            coercion->def->name, column->name, (int)coercion->value.size, coercion->value.at);
+    if (column->kind == COLUMN_INSTANT && !coercion->def->postgres.is_utc &&
+        has_no_zone(coercion->value)) {
+        warning_say(WARN_MISSING_ZONE, column->subject,
+                    "%s: the column %s gets %.*s, which has no zone, so PostgreSQL takes it for "
+                    "its own local time. For UTC put a Z after it, or add "
+                    "options=-cTimeZone%%3DUTC to output.database",
+                    coercion->def->name, column->name, (int)coercion->value.size,
+                    coercion->value.at);
     }
 }
 
@@ -131,13 +128,11 @@ static struct bytes convert_timestamp(const struct coercion *coercion, struct bu
         return coercion->value;
     }
     /* As milliseconds these are in the first months of 1970, or after the year 2286. */
-    if (((digits >= 8 && digits <= 10) || digits >= 14) &&
-        warn_once(&coercion->column->warned, WARN_OF_FORM)) {
-        copy_warning_add(
-            coercion->def->warnings, COPY_AMBIGUOUS_VALUE,
-            "%s: the column %s takes %.*s for milliseconds since 1970, but its unit may be "
-            "another one. " DEBEZIUM_ADVICE,
-            coercion->def->name, coercion->column->name, (int)number.size, number.at);
+    if (((digits >= 8 && digits <= 10) || digits >= 14)) {
+        warning_say(WARN_UNKNOWN_UNIT, coercion->column->subject,
+                    "%s: the column %s takes %.*s for milliseconds since 1970, but its unit may be "
+                    "another one. " DEBEZIUM_ADVICE,
+                    coercion->def->name, coercion->column->name, (int)number.size, number.at);
     }
     if (digits > TIME_DIGITS_MAX) {
         return coercion->value;
@@ -160,16 +155,15 @@ static void warn_of_number(const struct coercion *coercion)
     bool is_day =
         column->kind == COLUMN_DATE && coercion->value.size == (int64_t)strlen("20261224");
 
-    if (coercion->is_text || is_day || was_warned(column->warned, WARN_OF_FORM)) {
+    if (coercion->is_text || is_day) {
         return;
     }
-    if (rows_looks_like_number(coercion->value) && warn_once(&column->warned, WARN_OF_FORM)) {
-        copy_warning_add(
-            coercion->def->warnings, COPY_AMBIGUOUS_VALUE,
-            "%s: the column %s gets the number %.*s, which PostgreSQL reads as %s, if at "
-            "all. " DEBEZIUM_ADVICE,
-            coercion->def->name, column->name, (int)coercion->value.size, coercion->value.at,
-            READINGS[column->kind]);
+    if (rows_looks_like_number(coercion->value)) {
+        warning_say(WARN_NUMBER_AS_TIME, column->subject,
+                    "%s: the column %s gets the number %.*s, which PostgreSQL reads as %s, if at "
+                    "all. " DEBEZIUM_ADVICE,
+                    coercion->def->name, column->name, (int)coercion->value.size,
+                    coercion->value.at, READINGS[column->kind]);
     }
 }
 
@@ -207,9 +201,9 @@ static void warn_of_cut_time(const struct coercion *coercion, struct bytes text)
 {
     struct column *column = coercion->column;
 
-    if (!was_warned(column->warned, WARN_OF_CUT_TIME) && column_cuts_time(column, text) &&
-        warn_once(&column->warned, WARN_OF_CUT_TIME)) {
-        log_warning("%s: the column %s, a %s, keeps only a part of %.*s. To keep such values "
+    if (warning_is_due(WARN_CUT_TIME, column->subject) && column_cuts_time(column, text)) {
+        warning_say(WARN_CUT_TIME, column->subject,
+                    "%s: the column %s, a %s, keeps only a part of %.*s. To keep such values "
                     "whole, give it a wider type, or text",
                     coercion->def->name, column->name, column->type, (int)text.size, text.at);
     }

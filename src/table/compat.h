@@ -13,26 +13,26 @@
 /* Release 0.2 treated every value as the row itself, even a change event. */
 static inline bool compat_opens_envelopes(const struct table_def *def)
 {
-    return def->release != RELEASE_0_2;
+    return def->compat.release != RELEASE_0_2;
 }
 
 /* Release 0.2 stored the record's whole key, such as {"id":1}, in a primary key of one column.
  * Release 0.3 did the same where it found such keys in the table. */
 static inline bool compat_keeps_whole_key(const struct table_def *def)
 {
-    return def->release == RELEASE_0_2 || def->has_whole_keys;
+    return def->compat.release == RELEASE_0_2 || def->compat.has_whole_keys;
 }
 
 /* Release 0.2 let SQLite convert numbers to text: 1.50 became 1.5, and true became 1. */
 static inline bool compat_keeps_digits(const struct table_def *def)
 {
-    return def->release != RELEASE_0_2;
+    return def->compat.release != RELEASE_0_2;
 }
 
 /* Releases 0.2 and 0.3 stored a time as its number in text, JSON and untyped columns. */
 static inline bool compat_keeps_times(const struct table_def *def)
 {
-    return def->release != RELEASE_NONE;
+    return def->compat.release != RELEASE_NONE;
 }
 
 /* Release 0.3 stored a typed field unconverted in such a column. Other columns refused the value,
@@ -53,38 +53,46 @@ static inline bool compat_took_raw_values(const struct table_def *def, const str
 static inline bool compat_takes_types(const struct table_def *def, const struct column *column,
                                       bool in_key, const struct table_settings *settings)
 {
-    if (def->release != RELEASE_0_3) {
-        return def->release == RELEASE_NONE;
+    if (def->compat.release != RELEASE_0_3) {
+        return def->compat.release == RELEASE_NONE;
     }
     if (in_key && (def->dialect->is_ledger || column->kind == COLUMN_TEXT)) {
         return false;
     }
-    return !def->has_skipped_0_4 || !compat_took_raw_values(def, column) ||
+    return !def->compat.has_skipped_0_4 || !compat_took_raw_values(def, column) ||
            (!in_key && settings->types == TABLE_TYPES_DEBEZIUM);
 }
 
 /* Release 0.3 read a string as a document, if a JSON column was the whole primary key. */
 static inline bool compat_parses_key(const struct table_def *def, const struct column *column)
 {
-    return def->has_skipped_0_4 && column->kind == COLUMN_JSON && !column->is_list;
+    return def->compat.has_skipped_0_4 && column->kind == COLUMN_JSON && !column->is_list;
 }
 
 /* Release 0.3 gave an identity column no field, not even that of a change event. */
 static inline bool compat_fills_identity(const struct table_def *def)
 {
-    return def->release == RELEASE_NONE;
+    return def->compat.release == RELEASE_NONE;
 }
 
 /* Before release 0.4, kafka_deleted was a column like any other. */
 static inline bool compat_has_soft_deletes(const struct table_def *def)
 {
-    return !def->has_skipped_0_4;
+    return !def->compat.has_skipped_0_4;
+}
+
+/* Tables that release 0.7 has created for --append know nothing of an event's type: kafka_schema is
+ * a field's name there, and a delete has no fields. Later ones have a comment, which tells any
+ * process, also one without a ledger. */
+static inline bool compat_names_events(const struct table_def *def)
+{
+    return def->is_appended && def->compat.is_of_0_8;
 }
 
 /* Earlier releases let two topics fill one table by accident. Such a table gets only a warning. */
 static inline bool compat_may_share(const struct table_def *def)
 {
-    return def->release != RELEASE_NONE;
+    return def->compat.release != RELEASE_NONE;
 }
 
 /* In a partitioned copy, release 0.4 found a row by the whole primary key, and 0.5 by the record's

@@ -4,9 +4,11 @@
 #include "base/strbuf.h"
 #include "base/text.h"
 #include "table/cell.h"
+#include "table/compat.h"
 #include "table/jdbc.h"
 #include "table/soft_delete.h"
 
+#include <assert.h>
 #include <yyjson.h>
 
 void ddl_deinit(struct ddl *ddl)
@@ -87,18 +89,55 @@ static void column_learn_extension(struct ddl_column *column, const struct chang
     }
 }
 
-/* With output.table.rules = append, a column of numbers takes any number. A stray string among
- * them goes to kafka_raw. */
-static void column_guess(struct ddl_column *column, enum field_kind kind, bool is_appended)
+static void column_guess(struct ddl_column *column, enum field_kind kind)
 {
-    bool has_number = column->kind == FIELD_DECIMAL || kind == FIELD_DECIMAL || kind == FIELD_INT64;
-
     column->is_guessed = true;
-    column->is_mixed |= is_appended || (kind != FIELD_TEXT && kind != FIELD_ANY);
+    column->is_mixed |= kind != FIELD_TEXT && kind != FIELD_ANY;
     column->kind = kind_of_both(column->kind, kind);
-    if (is_appended && has_number && column->kind != FIELD_STRUCT) {
-        column->kind = FIELD_DECIMAL;
+}
+
+static void column_count(struct ddl_column *column, yyjson_val *json)
+{
+    column->counts[DDL_TEXT] += yyjson_is_str(json) ? 1 : 0;
+    column->counts[DDL_NUMBER] += yyjson_is_raw(json) ? 1 : 0;
+    column->counts[DDL_BOOLEAN] += yyjson_is_bool(json) ? 1 : 0;
+    column->counts[DDL_STRUCT] += yyjson_is_ctn(json) ? 1 : 0;
+}
+
+/* With output.table.rules = append, kafka_raw has the values that don't fit. So the column is for
+ * most values, or else for all. A column of numbers takes any number. */
+static void column_guess_for_most(struct ddl_column *column)
+{
+    static const enum field_kind KINDS[] = {[DDL_TEXT] = FIELD_TEXT,
+                                            [DDL_NUMBER] = FIELD_DECIMAL,
+                                            [DDL_BOOLEAN] = FIELD_BOOLEAN,
+                                            [DDL_STRUCT] = FIELD_STRUCT};
+    size_t all = 0;
+
+    for (enum ddl_class each = 0; each < DDL_CLASSES; each++) {
+        all += column->counts[each];
     }
+    if (all == 0) {
+        return;
+    }
+    column->is_guessed = column->is_mixed = true;
+    column->is_list = false;
+    column->extension_type = NULL;
+    column->kind = column->counts[DDL_STRUCT] > 0 ? FIELD_STRUCT : FIELD_TEXT;
+    for (enum ddl_class each = 0; each < DDL_CLASSES; each++) {
+        if (2 * column->counts[each] > all) {
+            column->kind = KINDS[each];
+        }
+    }
+}
+
+/* Avro and Protobuf let a field become a wider one. A log of events lives long enough for that. */
+static enum field_kind kind_after_evolution(enum field_kind kind)
+{
+    if (kind == FIELD_INT16 || kind == FIELD_INT32) {
+        return FIELD_INT64;
+    }
+    return kind == FIELD_FLOAT32 ? FIELD_FLOAT64 : kind;
 }
 
 /* Refines a new column's type with one more field. A schema wins over a guess. Of two schemas the
@@ -113,9 +152,18 @@ static void column_learn(const struct ddl *ddl, struct ddl_column *column,
                    (item->kind < FIELD_LIST || item->kind > FIELD_STRUCT);
     enum field_kind kind;
 
-    if (field.type == NULL || field.type->kind == FIELD_ANY) {
-        if (column->kind == FIELD_ANY || column->is_guessed) {
-            column_guess(column, kind_of_value(field.json), ddl->is_appended);
+    if (column->is_part) {
+        return;
+    }
+    column_count(column, field.json);
+    if (field.type == NULL || field.type->kind == FIELD_ANY || column->has_two_types) {
+        if (column->kind != FIELD_ANY && !column->is_guessed && !column->has_two_types) {
+            return;
+        }
+        if (ddl->is_appended) {
+            column_guess_for_most(column);
+        } else {
+            column_guess(column, kind_of_value(field.json));
         }
         return;
     }
@@ -124,12 +172,17 @@ static void column_learn(const struct ddl *ddl, struct ddl_column *column,
     if (kind == FIELD_TIME && change_connector(change) != CONNECTOR_OTHER) {
         kind = FIELD_DURATION;
     }
+    kind = ddl->is_appended ? kind_after_evolution(kind) : kind;
     if (column->kind == FIELD_ANY || column->is_guessed ||
         (is_list == column->is_list && kind_widens(column->kind, kind))) {
         column->is_guessed = false;
         column->is_list = is_list;
         column->kind = kind;
         column_learn_extension(column, change, field);
+    } else if (ddl->is_appended && (is_list != column->is_list ||
+                                    (kind != column->kind && !kind_widens(kind, column->kind)))) {
+        column->has_two_types = true;
+        column_guess_for_most(column);
     }
 }
 
@@ -147,19 +200,25 @@ static bool name_is_allowed(const struct dialect *dialect, const char *text, siz
 
 /* The name of the field's column; "" if the field's name has a zero byte. With output.table.rules =
  * append also for a name such as kafka_deleted, whose column would change what the table gets. */
-static const char *name_of_column(struct field_map *map, yyjson_val *name, bool is_appended)
+static const char *name_of_column(struct field_map *map, yyjson_val *name, bool is_appended,
+                                  bool names_events)
 {
     const char *text = change_json_name(name);
+    enum column_source source;
 
     text = strlen(text) == yyjson_get_len(name) ? field_map_column_name(map, text) : "";
-    return is_appended && column_source_of(text) != FROM_FIELD ? "" : text;
+    source = is_appended ? column_source_of(text) : FROM_FIELD;
+    if (source == FROM_FIELD || source == FROM_HEADERS) {
+        return text;
+    }
+    return source == FROM_SCHEMA && !names_events ? text : "";
 }
 
 bool ddl_may_add(const struct table_def *def, yyjson_val *name)
 {
-    const char *text = name_of_column(def->map, name, def->is_appended);
+    const char *text = name_of_column(def->map, name, def->is_appended, compat_names_events(def));
 
-    return def->count + def->dropped_count < def->dialect->columns_max &&
+    return def->count + def->postgres.dropped_count < def->dialect->columns_max &&
            name_is_allowed(def->dialect, text, strlen(text)) &&
            !(def->dialect->ignores_case && table_def_column_alike(def, text) != NULL);
 }
@@ -194,7 +253,7 @@ static struct ddl_column *ddl_add(struct ddl *ddl, const struct dialect *dialect
                                   struct field_map *map, const struct change *change,
                                   const struct change_part *part, yyjson_val *name)
 {
-    const char *text = name_of_column(map, name, ddl->is_appended);
+    const char *text = name_of_column(map, name, ddl->is_appended, ddl->names_events);
     struct ddl_column *column = ddl_find(ddl, text, strlen(text), dialect);
 
     if (column != NULL) {
@@ -220,9 +279,10 @@ bool ddl_add_field(struct ddl *ddl, const struct table_def *def, const struct ch
     if (!ddl_may_add(def, name)) {
         return false;
     }
-    ddl->taken = def->count + def->dropped_count;
+    ddl->taken = def->count + def->postgres.dropped_count;
     ddl->is_for_columns = true;
     ddl->is_appended = def->is_appended;
+    ddl->names_events = compat_names_events(def);
     column = ddl_add(ddl, def->dialect, def->map, change, &change->row, name);
     if (column == NULL || column->kind == FIELD_ANY) {
         return false;
@@ -241,7 +301,7 @@ bool ddl_add_deleted(struct ddl *ddl, const struct table_def *def, const struct 
     bool is_text = strcmp(name, CHANGE_DELETED_FIELD) == 0;
     struct ddl_column *column;
 
-    ddl->taken = def == NULL ? 0 : def->count + def->dropped_count;
+    ddl->taken = def == NULL ? 0 : def->count + def->postgres.dropped_count;
     ddl->is_for_columns = def != NULL;
     column = ddl_find(ddl, name, strlen(name), dialect);
     if (column != NULL && !column->is_key) {
@@ -254,40 +314,62 @@ bool ddl_add_deleted(struct ddl *ddl, const struct table_def *def, const struct 
 
 /* The timestamp stays a number: a producer may send one that no timestamptz takes. In SQLite, bytes
  * get ANY as a guess does, so that UTF-8 can be a text. */
+struct ddl_column *ddl_add_part(struct ddl *ddl, const struct table_def *def,
+                                const struct dialect *dialect, enum column_source source)
+{
+    static const enum field_kind KINDS[COLUMN_SOURCES] = {
+        [FROM_TOPIC] = FIELD_TEXT,      [FROM_PARTITION] = FIELD_INT32, [FROM_OFFSET] = FIELD_INT64,
+        [FROM_TIMESTAMP] = FIELD_INT64, [FROM_KEY] = FIELD_BYTES,       [FROM_RAW] = FIELD_BYTES,
+        [FROM_SCHEMA] = FIELD_TEXT,     [FROM_HEADERS] = FIELD_JSON,
+    };
+    const char *name = column_source_name(source);
+    struct ddl_column *column;
+
+    assert(KINDS[source] != FIELD_ANY);
+    ddl->taken = def == NULL ? 0 : def->count + def->postgres.dropped_count;
+    ddl->is_for_columns = def != NULL;
+    if (def != NULL && table_def_column(def, name, strlen(name), 0) != NULL) { /* generated */
+        return NULL;
+    }
+    column = ddl_find(ddl, name, strlen(name), dialect);
+    if (column != NULL) {
+        *column = (struct ddl_column){.name = column->name,
+                                      .kind = KINDS[source],
+                                      .is_part = true,
+                                      .is_guessed = KINDS[source] == FIELD_BYTES,
+                                      .has_comment = def == NULL && source == FROM_RAW};
+    }
+    return column;
+}
+
 bool ddl_add_record_columns(struct ddl *ddl, const struct table_def *def,
                             const struct dialect *dialect)
 {
-    static const struct {
-        const char *name;
-        enum column_source source;
-        enum field_kind kind;
-    } COLUMNS[] = {
-        {"kafka_topic", FROM_TOPIC, FIELD_TEXT},
-        {"kafka_partition", FROM_PARTITION, FIELD_INT32},
-        {"kafka_offset", FROM_OFFSET, FIELD_INT64},
-        {"kafka_timestamp", FROM_TIMESTAMP, FIELD_INT64},
-        {"kafka_key", FROM_KEY, FIELD_BYTES},
-        {"kafka_raw", FROM_RAW, FIELD_BYTES},
-    };
+    static const enum column_source SOURCES[] = {FROM_TOPIC,     FROM_PARTITION, FROM_OFFSET,
+                                                 FROM_TIMESTAMP, FROM_KEY,       FROM_RAW};
+    bool ok = true;
 
-    ddl->taken = def == NULL ? 0 : def->count + def->dropped_count;
-    ddl->is_for_columns = def != NULL;
     ddl->is_appended = true;
-    for (size_t i = 0; i < COUNT(COLUMNS); i++) {
-        const char *name = COLUMNS[i].name;
-        struct ddl_column *column;
-
-        if (def != NULL && def->parts[COLUMNS[i].source] != NULL) {
-            continue;
-        }
-        if ((def != NULL && table_def_column(def, name, strlen(name), 0) != NULL) || /* generated */
-            (column = ddl_find(ddl, name, strlen(name), dialect)) == NULL) {
-            return false;
-        }
-        column->kind = COLUMNS[i].kind;
-        column->is_guessed = column->kind == FIELD_BYTES;
+    ddl->names_events = def == NULL || compat_names_events(def);
+    for (size_t i = 0; ok && i < COUNT(SOURCES); i++) {
+        ok = (def != NULL && def->parts[SOURCES[i]] != NULL) ||
+             ddl_add_part(ddl, def, dialect, SOURCES[i]) != NULL;
     }
-    return true;
+    return ok;
+}
+
+bool ddl_add_op(struct ddl *ddl, const struct table_def *def, const struct dialect *dialect)
+{
+    struct ddl_column *column;
+
+    ddl->taken = def == NULL ? 0 : def->count + def->postgres.dropped_count;
+    ddl->is_for_columns = def != NULL;
+    column = ddl_find(ddl, "op", strlen("op"), dialect);
+    if (column != NULL && column->kind == FIELD_ANY) {
+        column->counts[DDL_TEXT]++;
+        column_guess_for_most(column);
+    }
+    return column != NULL;
 }
 
 /* Finds the value for a field of output.table.key.fields. False: the record has none. */
@@ -349,10 +431,11 @@ const char *ddl_add_change(struct ddl *ddl, const struct dialect *dialect, struc
     if (settings->rules == TABLE_RULES_APPEND && ddl->count == 0) {
         (void)ddl_add_record_columns(ddl, NULL, dialect);
     }
-    if (ddl->is_appended && change->event != NULL &&
-        (column = ddl_find(ddl, "op", strlen("op"), dialect)) != NULL &&
-        column->kind == FIELD_ANY) {
-        column_guess(column, FIELD_TEXT, true);
+    if (ddl->is_appended && change->schema_name != NULL) {
+        (void)ddl_add_part(ddl, NULL, dialect, FROM_SCHEMA);
+    }
+    if (ddl->is_appended && change->event != NULL) {
+        (void)ddl_add_op(ddl, NULL, dialect);
     }
     if (names.max == 0 || missing != NULL) {
         return missing;
@@ -368,6 +451,9 @@ const char *ddl_add_change(struct ddl *ddl, const struct dialect *dialect, struc
     }
     if (settings->deletes == TABLE_DELETES_MARK && ddl_has_columns(ddl)) {
         (void)ddl_add_deleted(ddl, NULL, dialect, settings); /* target_check notices a failure */
+    }
+    if (settings->headers == TABLE_HEADERS_STORE && ddl_has_columns(ddl)) {
+        (void)ddl_add_part(ddl, NULL, dialect, FROM_HEADERS);
     }
     /* The first record's key becomes the primary key. */
     if (ddl->has_record || !has_key) {
@@ -423,6 +509,7 @@ char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const ch
         dialect->is_ledger && ddl->is_of_mysql && !ddl->has_lost_types && !ddl->is_appended;
     struct buffer list = {0};
     struct buffer key = {0};
+    struct buffer comment = {0};
     char *statement;
 
     for (size_t i = 0; i < ddl->count; i++) {
@@ -430,15 +517,21 @@ char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const ch
         char *quoted = strbuf_quote(column->name, '"');
         char *type = ddl_column_type(*column, def, dialect);
         bool is_known = column->kind != FIELD_ANY;
+        const char *inline_comment =
+            column->has_comment && dialect->is_ledger ? "/* " DDL_RULES_0_8 " */ " : "";
 
         if (is_known && def == NULL) {
-            strbuf_list(&list, ", ", "%s %s", quoted, type);
+            strbuf_list(&list, ", ", "%s %s%s", quoted, inline_comment, type);
         } else if (is_known) {
-            strbuf_list(&list, "; ", "ALTER TABLE %s %s %s %s",
-                        is_partition ? def->root_name : name, dialect->add_column, quoted, type);
+            strbuf_list(&list, "; ", "ALTER TABLE %s %s %s %s%s",
+                        is_partition ? def->root_name : name, dialect->add_column, quoted,
+                        inline_comment, type);
         }
         if (column->default_expr != NULL) {
             strbuf_add(&list, " DEFAULT %s", column->default_expr);
+        }
+        if (column->has_comment && !dialect->is_ledger) {
+            strbuf_add(&comment, "; COMMENT ON COLUMN %s.%s IS '" DDL_RULES_0_8 "'", name, quoted);
         }
         if (is_known && column->is_key) {
             strbuf_list(&key, ", ", "%s", quoted);
@@ -446,18 +539,19 @@ char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const ch
         free(quoted);
         free(type);
     }
-    if (def != NULL) {
-        buffer_deinit(&key);
-        return strbuf_take(&list);
-    }
-    if (key.size > 0) {
+    if (def == NULL && key.size > 0) {
         strbuf_list(&list, ", ", "PRIMARY KEY (%s)", key.at);
     }
-    statement =
-        mem_print("CREATE TABLE IF NOT EXISTS %s (%s%s)%s", name,
-                  pads_times ? DDL_PADS_TIMES " " : "", strbuf_text(&list), dialect->table_suffix);
+    if (def == NULL) {
+        statement = mem_print("CREATE TABLE IF NOT EXISTS %s (%s%s)%s%s", name,
+                              pads_times ? DDL_PADS_TIMES " " : "", strbuf_text(&list),
+                              dialect->table_suffix, strbuf_text(&comment));
+    } else {
+        statement = mem_print("%s%s", strbuf_text(&list), strbuf_text(&comment));
+    }
     buffer_deinit(&list);
     buffer_deinit(&key);
+    buffer_deinit(&comment);
     return statement;
 }
 
@@ -484,6 +578,9 @@ char *ddl_assume_done(const struct ddl *ddl, const struct table_def *def, const 
         yyjson_mut_obj_add_str(doc, added, "name", column->name);
         yyjson_mut_obj_add_strcpy(doc, added, "type", type);
         free(type);
+        if (column->has_comment) {
+            yyjson_mut_obj_add_true(doc, root, "of_0_8");
+        }
         if (column->is_key) {
             yyjson_mut_arr_add_str(doc, key_columns, column->name);
         }

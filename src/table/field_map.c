@@ -187,9 +187,9 @@ static bool field_map_refuse_key(const struct field_map *map, struct err *err)
     if (advice.size == 0 && def->dialect->is_ledger) {
         strbuf_add(&advice, "fill a table with that primary key");
     } else if (advice.size == 0) {
-        strbuf_add(&advice, "run: ALTER TABLE %s", def->primary_table);
-        if (def->primary_name != NULL) {
-            char *constraint = strbuf_quote(def->primary_name, '"');
+        strbuf_add(&advice, "run: ALTER TABLE %s", def->postgres.primary_table);
+        if (def->postgres.primary_name != NULL) {
+            char *constraint = strbuf_quote(def->postgres.primary_name, '"');
 
             strbuf_add(&advice, " DROP CONSTRAINT %s,", constraint);
             free(constraint);
@@ -414,8 +414,9 @@ static bool field_map_check_names(struct field_map *map, yyjson_val *object, str
                 field->misspelt, map->scope.topic, field->name);
         }
         if ((field->is_displaced || field->shares_column) && !field->is_in_rename &&
-            field->column != NULL && warn_once(&field->column->warned, WARN_OF_MIXED)) {
-            log_warning(
+            field->column != NULL) {
+            warning_say(
+                WARN_MIXED_FIELDS, field->column->subject,
                 "%s: the mapping mixes the field %.100s with another one in the column %s. "
                 "In output.table.rename, give it another column, or this one if that is meant",
                 map->def->name, field->name, field->column_name);

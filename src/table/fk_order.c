@@ -93,7 +93,7 @@ static bool fk_order_needs_deletes(const struct fk_order *fk_order,
     if (!open_is_current(fk_order, &table->late)) {
         return false;
     }
-    if (def->order != ORDER_FREE || row->op != ROW_WRITE || table->deletes_unknown) {
+    if (def->postgres.order != ORDER_FREE || row->op != ROW_WRITE || table->deletes_unknown) {
         return true;
     }
     return !row_bit(row, def, &bit) || (table->deleted[bit / 8] & 1U << bit % 8) != 0;

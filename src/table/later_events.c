@@ -216,10 +216,10 @@ void later_events_judge(struct later_events *later, size_t record, size_t next,
         row_refuse(
             row, "retry",
             "a later event has replaced only a part of this one, which would undo it. " WAY_OUT);
-    } else if (!event->is_in_log && warn_once(&def->warned, WARN_OF_RETRY)) {
+    } else if (!event->is_in_log) {
         /* Retention and compaction remove a record before the later ones of its key. */
-        copy_warning_add(
-            def->warnings, COPY_EXPIRED_RETRY,
+        warning_say(
+            WARN_EXPIRED_RETRY, def->subject,
             "%s: the topic no longer has a retried event, so later ones of its row may be gone, "
             "too. The event is written, and may undo them. " WAY_OUT,
             def->name);
@@ -241,8 +241,9 @@ void later_events_judge_plain(struct later_events *later, size_t record, struct 
     event->is_outdated = event->history->deleted > input->offset;
     if (later->is_due || event->is_outdated) {
         row->op = ROW_SKIP;
-    } else if (!event->is_in_log && warn_once(&def->warned, WARN_OF_RETRY)) {
-        log_warning("%s: the topic no longer has a retried record, so it can't tell whether a "
+    } else if (!event->is_in_log) {
+        warning_say(WARN_MARKED_ROW_STAYS, def->subject,
+                    "%s: the topic no longer has a retried record, so it can't tell whether a "
                     "delete has followed. A row that is marked as deleted stays so, unless its "
                     "kafka_ columns show that it is older",
                     def->name);

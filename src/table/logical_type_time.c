@@ -271,14 +271,13 @@ void logical_type_warn_of_unit(const struct table_def *def, struct column *colum
 
     /* PostgreSQL has such years. */
     if ((type->kind == FIELD_TIME || type->kind == FIELD_TIMESTAMP) && digits != NULL &&
-        ticks_are_unlikely(type, strtoll(digits, NULL, 10)) && !change_is_from_postgres(change) &&
-        warn_once(&column->warned, WARN_OF_FORM)) {
-        copy_warning_add(def->warnings, COPY_AMBIGUOUS_VALUE,
-                         "%s: the column %s takes %.20s for %s, which gives an unlikely time. "
-                         "Without a schema the column's precision tells the unit, and never "
-                         "nanoseconds. Let the connector write schemas, and fill a new table from "
-                         "a new snapshot",
-                         def->name, column->name, digits,
-                         type->digits == 3 ? "milliseconds" : "microseconds");
+        ticks_are_unlikely(type, strtoll(digits, NULL, 10)) && !change_is_from_postgres(change)) {
+        warning_say(WARN_UNLIKELY_TIME, column->subject,
+                    "%s: the column %s takes %.20s for %s, which gives an unlikely time. "
+                    "Without a schema the column's precision tells the unit, and never "
+                    "nanoseconds. Let the connector write schemas, and fill a new table from "
+                    "a new snapshot",
+                    def->name, column->name, digits,
+                    type->digits == 3 ? "milliseconds" : "microseconds");
     }
 }

@@ -31,8 +31,7 @@ static void near_miss_find_column(const struct targets *targets, struct target *
         const struct column *column = &target->def->columns[i];
 
         if (column->has_field || field_map_spares(target->def, i) || column->source != FROM_FIELD ||
-            column->generation != GENERATED_NEVER ||
-            was_warned(column->warned, WARN_OF_NEAR_MISS) ||
+            column->generation != GENERATED_NEVER || column->is_near_miss ||
             (table_key_has(key, i) && !targets->hides_moves)) {
             continue;
         }
@@ -124,7 +123,7 @@ bool near_miss_judge(const struct targets *targets, struct target *target, bool 
         free(setting);
         return false;
     }
-    (void)warn_once(&column->warned, WARN_OF_NEAR_MISS);
+    column->is_near_miss = true;
     target_begin_run(target);
     return true;
 }
@@ -132,7 +131,8 @@ bool near_miss_judge(const struct targets *targets, struct target *target, bool 
 void near_miss_warn_of_table(const struct target *target, const char *name, const char *other)
 {
     if (strcmp(name, other) != 0 && near_miss_names(name, other)) {
-        log_warning("the job has created the table %s beside %s. If that one is meant, set "
+        warning_say(WARN_SIMILAR_TABLE, 0,
+                    "the job has created the table %s beside %s. If that one is meant, set "
                     "output.table.names, or correct output.table",
                     target->name, other);
     }

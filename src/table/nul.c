@@ -56,8 +56,9 @@ static void nul_put_value(struct buffer *out, struct bytes value, const struct t
             value = (struct bytes){.at = value.at + size, .size = value.size - size};
         }
     }
-    if (has_nul && warn_once(&column->warned, WARN_OF_NUL)) {
-        log_warning("%s: the column %s gets U+FFFD in place of U+0000 (output.table.nul). A "
+    if (has_nul) {
+        warning_say(WARN_REPLACED_NUL, column->subject,
+                    "%s: the column %s gets U+FFFD in place of U+0000 (output.table.nul). A "
                     "program that counts bytes, as PHP's unserialize does, must change it back",
                     def->name, column->name);
     }

@@ -48,12 +48,10 @@ void row_refuse(struct row *row, const char *subject, const char *why)
 
 void row_warn_of_reset(const struct table_def *def, struct column *column)
 {
-    if (warn_once(&column->warned, WARN_OF_DEFAULT)) {
-        log_warning(
-            "%s: a record has no field for the column %s, so its row loses the value that it "
-            "had there. To keep such values, set output.table.upsert = merge",
-            def->name, column->name);
-    }
+    warning_say(WARN_MISSING_FIELD, column->subject,
+                "%s: a record has no field for the column %s, so its row loses the value that it "
+                "had there. To keep such values, set output.table.upsert = merge",
+                def->name, column->name);
 }
 
 bool row_refuse_schema_id(struct row *row, const struct change_part *part, const char *name)
@@ -123,8 +121,9 @@ static void row_builder_read_flat_delete(struct row_builder *builder)
         if (builder->finding != FIND_NOTHING) { /* a new row needs the values */
             change->row = (struct change_part){.text.size = -1};
         }
-    } else if (yyjson_is_true(value) && warn_once(&builder->def->warned, WARN_OF_DELETED)) {
-        log_warning("%s: a boolean __deleted deletes no row, and is left out. For a delete, send "
+    } else if (yyjson_is_true(value)) {
+        warning_say(WARN_BOOLEAN_DELETED, builder->def->subject,
+                    "%s: a boolean __deleted deletes no row, and is left out. For a delete, send "
                     "the string \"true\", or a tombstone",
                     builder->def->name);
     }
@@ -166,20 +165,19 @@ static bool make_new_row(struct row_builder *builder)
         return true;
     }
     if (settings->deletes == TABLE_DELETES_MARK && change_part_is_null(&builder->change->row) &&
-        jdbc_is_missed(settings) && warn_once(&builder->def->warned, WARN_OF_JDBC)) {
-        log_warning(
+        jdbc_is_missed(settings)) {
+        warning_say(
+            WARN_ROW_OF_NULLS, builder->def->subject,
             "%s: a delete or its tombstone became a row of NULLs. A JDBC sink writes one marked "
             "row with the old values. For such rows from now on, set output.table.rules = jdbc",
             def->name);
     }
-    if (op != CHANGE_WRITE && settings->key == TABLE_KEY_AUTO && !table_is_log(def) &&
-        warn_once(&builder->def->warned, WARN_OF_NEW_ROWS)) {
-        copy_warning_add(
-            def->warnings, COPY_WRONG_KEY,
-            "%s: an update or a delete became a new row, as the table has no primary key "
-            "that a record's key can fill. For a copy of the source, set output.table.key "
-            "= key; for a log of changes, output.table.key = none",
-            def->name);
+    if (op != CHANGE_WRITE && settings->key == TABLE_KEY_AUTO && !table_is_log(def)) {
+        warning_say(WARN_CHANGE_AS_NEW_ROW, builder->def->subject,
+                    "%s: an update or a delete became a new row, as the table has no primary key "
+                    "that a record's key can fill. For a copy of the source, set output.table.key "
+                    "= key; for a log of changes, output.table.key = none",
+                    def->name);
     }
     builder->row->op = ROW_WRITE;
     builder->rules.is_log = true;
@@ -260,14 +258,12 @@ static void warn_of_partial_key(const struct row_builder *builder)
     struct table_def *def = builder->def;
 
     if (!builder->source->is_one_partition && field_map_key(def) != NULL &&
-        yyjson_obj_size(builder->change->key.json) > builder->row->key->count &&
-        warn_once(&def->warned, WARN_OF_KEY)) {
-        copy_warning_add(
-            def->warnings, COPY_WRONG_KEY,
-            "%s: a changed key may lose its row, since output.table.key.fields is only "
-            "a part of it, and several partitions fill the table. Name the same fields "
-            "in the connector's message.key.columns",
-            def->name);
+        yyjson_obj_size(builder->change->key.json) > builder->row->key->count) {
+        warning_say(WARN_PARTIAL_KEY, def->subject,
+                    "%s: a changed key may lose its row, since output.table.key.fields is only "
+                    "a part of it, and several partitions fill the table. Name the same fields "
+                    "in the connector's message.key.columns",
+                    def->name);
     }
 }
 
@@ -348,7 +344,7 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
     row_reserve(row, def->count + 1);
     row->fault[0] = '\0';
     row->culprit = NULL;
-    row->may_have_new_key = row->lacks_values = row->delete_follows = false;
+    row->may_have_new_key = row->lacks_values = row->delete_follows = row->has_misfit = false;
     row->is_insert = change->event != NULL && change->op == CHANGE_WRITE && !source->is_retry;
     for (size_t i = 0; i < def->count; i++) {
         row->cells[i].may_be_unchanged_toast = false;
@@ -368,8 +364,9 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
         return true;
     }
     if (source->settings->upsert == TABLE_UPSERT_IGNORE && row->key == NULL &&
-        change_writes_row(change) && warn_once(&def->warned, WARN_OF_NO_KEY)) {
-        log_warning("%s: output.table.upsert = ignore leaves no duplicate out, since no key finds "
+        change_writes_row(change)) {
+        warning_say(WARN_DUPLICATES_STAY, def->subject,
+                    "%s: output.table.upsert = ignore leaves no duplicate out, since no key finds "
                     "a record's row. Give the table a primary key, and set output.table.key",
                     def->name);
     }

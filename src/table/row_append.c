@@ -7,6 +7,7 @@
 #include "table/compat.h"
 #include "table/ddl.h"
 
+#include <limits.h>
 #include <yyjson.h>
 
 /* A row of PostgreSQL must fit into a page of 8 KiB, with its header and the kafka_ columns. Large
@@ -15,25 +16,31 @@ enum { FIELDS_BYTES_MAX = 7600, CELL_OVERHEAD_BYTES = 8, CELL_BYTES_MAX = 28 };
 
 struct appending {
     struct row_builder *builder;
-    bool may_exclude;          /* so kafka_raw must stay empty */
-    size_t fields;             /* that have found a column */
-    bool has_value;            /* one of them isn't null */
-    int64_t size;              /* of their cells, in PostgreSQL's page */
-    const char *subject, *why; /* the reason for kafka_raw; NULL = there is none */
+    bool may_exclude;        /* so kafka_raw must stay empty */
+    size_t fields;           /* that have found a column */
+    bool has_op;             /* a column has got the change event's `op` */
+    bool has_value;          /* one of them isn't null */
+    int64_t size;            /* of their cells, in PostgreSQL's page */
+    const char *field, *why; /* the reason for kafka_raw; NULL = there is none */
 };
 
-/* A query of the columns misses such a value, so the log tells of it, once for each `warned`. */
-static void appending_need_raw(struct appending *appending, const char *subject, const char *why,
-                               uint64_t *warned)
+static void appending_need_raw(struct appending *appending, const char *field, const char *why)
+{
+    appending->field = field;
+    appending->why = why;
+}
+
+/* The same for a value that a query of the columns misses. `subject`: of the warning. */
+static void appending_warn_of_raw(struct appending *appending, uint64_t subject, const char *field,
+                                  const char *why)
 {
     const struct table_def *def = appending->builder->def;
 
-    appending->subject = subject;
-    appending->why = why;
-    if (warned != NULL && !appending->may_exclude && def->parts[FROM_RAW] != NULL &&
-        warn_once(warned, WARN_OF_RAW)) {
-        log_warning("%s: %.*s: %s. The column kafka_raw has the whole value of such a record",
-                    def->name, err_fit(subject, 100), subject, why);
+    appending_need_raw(appending, field, why);
+    if (!appending->may_exclude && def->parts[FROM_RAW] != NULL) {
+        warning_say(WARN_RAW_VALUE, subject,
+                    "%s: %.*s: %s. The column kafka_raw has the whole value of such a record",
+                    def->name, err_fit(field, 100), field, why);
     }
 }
 
@@ -45,6 +52,57 @@ static void cell_choose_bytes(struct cell *cell, const struct column *column)
     }
 }
 
+/* Avro and Protobuf let a string become bytes, and bytes a string. True: the field has done so, and
+ * the cell has the same bytes, in the column's form. */
+static bool cell_fill_evolved(struct cell *cell, const struct cell_rules *rules,
+                              const struct column *column, struct field field)
+{
+    struct column for_bytes;
+
+    if (field.type == NULL || column->is_list || !yyjson_is_str(field.json) ||
+        !compat_names_events(rules->def)) {
+        return false;
+    }
+    if (column->kind == COLUMN_BYTES && field.type->kind == FIELD_TEXT) {
+        cell_take_scalar(cell, field.json);
+        cell->kind = CELL_BYTES;
+        return true;
+    }
+    if ((column->kind != COLUMN_TEXT && column->kind != COLUMN_ANY) ||
+        field.type->kind != FIELD_BYTES) {
+        return false;
+    }
+    for_bytes = *column;
+    for_bytes.kind = COLUMN_BYTES;
+    if (cell_fill(cell, rules, &for_bytes, false, field) != NULL) {
+        return false;
+    }
+    cell->kind = CELL_TEXT;
+    cell_choose_bytes(cell, column);
+    return true;
+}
+
+/* The job has made the array for other items, and PostgreSQL would refuse the row. */
+static bool array_refuses(const struct table_def *def, const struct column *column,
+                          const struct cell *cell, const struct field_type *type)
+{
+    const enum field_kind kind =
+        field_type_item(type) == NULL ? FIELD_ANY : field_type_item(type)->kind;
+    const bool may_be_quoted = kind == FIELD_FLOAT32 || kind == FIELD_FLOAT64 ||
+                               kind == FIELD_DECIMAL ||
+                               kind == FIELD_VARIABLE_DECIMAL; /* as "NaN" is */
+
+    if (!column->is_list || !compat_names_events(def) || column->kind < COLUMN_BOOLEAN ||
+        column->kind > COLUMN_DECIMAL) {
+        return false;
+    }
+    if (column->kind == COLUMN_BOOLEAN) {
+        return strpbrk(cell->text.at, "\"{0123456789") != NULL;
+    }
+    return (column->kind == COLUMN_INTEGER || !may_be_quoted) &&
+           strpbrk(cell->text.at, "\"{tf") != NULL;
+}
+
 static enum cell_fit appending_fill_cell(struct appending *appending, struct cell *cell,
                                          struct column *column, struct field field)
 {
@@ -54,10 +112,13 @@ static enum cell_fit appending_fill_cell(struct appending *appending, struct cel
     if (column->kind == COLUMN_ANY && field.type == NULL && !yyjson_is_ctn(field.json) &&
         !rules->change->is_debezium) {
         cell_take_scalar(cell, field.json); /* as cell_fill does, after many questions */
-    } else if (cell_fill(cell, rules, column, false, field) != NULL) {
+    } else if (!cell_fill_evolved(cell, rules, column, field) &&
+               cell_fill(cell, rules, column, false, field) != NULL) {
         return FIT_NONE;
     }
-    fit = cell_fit(cell, rules->def->dialect, column, field);
+    fit = array_refuses(rules->def, column, cell, field.type)
+              ? FIT_NONE
+              : cell_fit(cell, rules->def->dialect, column, field);
     if (fit != FIT_NONE && !rules->def->dialect->is_ledger) {
         int64_t size = cell->text.size + CELL_OVERHEAD_BYTES;
 
@@ -68,11 +129,17 @@ static enum cell_fit appending_fill_cell(struct appending *appending, struct cel
 }
 
 /* A query finds such a value, so there is no warning. But a reader can't tell what the field was:
- * SQLite stores true as 1, and PostgreSQL has its own spelling for a type that JSON lacks. */
-static bool column_respells(const struct column *column, const struct dialect *dialect,
+ * SQLite stores true as 1 and an array as text, and PostgreSQL has its own spelling for a type that
+ * JSON lacks. */
+static bool column_respells(const struct table_def *def, const struct column *column,
                             const struct cell *cell, const struct field_type *type)
 {
-    if (dialect->is_ledger) {
+    if (def->dialect->is_ledger && type != NULL && compat_names_events(def)) {
+        return type->kind == FIELD_TEXT
+                   ? cell->kind == CELL_TEXT && cell_fit_is_bracketed(cell->text)
+                   : cell->kind == CELL_BOOLEAN && type->kind == FIELD_ANY;
+    }
+    if (def->dialect->is_ledger) {
         return cell->kind == CELL_BOOLEAN && type == NULL;
     }
     if (!cell_has_value(cell) || (type != NULL && type->kind != FIELD_TEXT)) {
@@ -90,26 +157,45 @@ static bool appending_fill_field(struct appending *appending, struct cell *cell,
 
     if (field.json == NULL && builder->change->event != NULL) {
         field.json = yyjson_obj_get(builder->change->event, column->name);
+        appending->has_op |= strcmp(column->name, "op") == 0;
     }
     cell->kind = field.json == NULL || column->is_required ? CELL_DEFAULT : CELL_NULL;
     if (field.json != NULL && !yyjson_is_null(field.json)) {
         fit = appending_fill_cell(appending, cell, column, field);
+        if (fit == FIT_NONE && appending->size <= FIELDS_BYTES_MAX) {
+            column->misfits += column->misfits < INT_MAX ? 1 : 0;
+            builder->row->has_misfit = true;
+        } else if (column->misfits > 0) {
+            column->misfits--;
+        }
     }
     if (fit != FIT_EXACT && appending->size > FIELDS_BYTES_MAX) {
-        appending_need_raw(appending, "value", "too many fields for one row",
-                           &builder->def->warned);
+        appending_warn_of_raw(appending, builder->def->subject, "value",
+                              "too many fields for one row");
     } else if (fit != FIT_EXACT) {
-        appending_need_raw(appending, column->name, "the column can't keep a value as it is",
-                           &column->warned);
-    } else if (column_respells(column, builder->def->dialect, cell, field.type) &&
-               !appending->may_exclude) {
-        appending_need_raw(appending, column->name, "the column has another type", NULL);
+        appending_warn_of_raw(appending, column->subject, column->name,
+                              "the column can't keep a value as it is");
+    } else if (column_respells(builder->def, column, cell, field.type) && !appending->may_exclude) {
+        appending_need_raw(appending, column->name, "the column has another type");
     }
     if (fit == FIT_NONE) {
         cell->kind = column->is_required ? CELL_DEFAULT : CELL_NULL;
     }
     return cell_has_value(cell) || !column->is_required || column->default_expr != NULL ||
            row_builder_refuse(builder, column->name, "NOT NULL, and no field fits it");
+}
+
+/* output.table.include leaves `op` alone: without it, a delete looks like an insert. */
+static bool appending_leaves_out(const struct appending *appending, size_t index)
+{
+    const struct row_builder *builder = appending->builder;
+    const struct column *column = &builder->def->columns[index];
+
+    if (!row_builder_leaves_out(builder, index) || table_key_has(builder->row->key, index)) {
+        return false;
+    }
+    return !compat_names_events(builder->def) || column->generation != GENERATED_NEVER ||
+           strcmp(column->name, "op") != 0;
 }
 
 static bool appending_fill_column(struct appending *appending, size_t index)
@@ -122,7 +208,7 @@ static bool appending_fill_column(struct appending *appending, size_t index)
 
     appending->fields += field.json != NULL ? 1 : 0;
     appending->has_value |= has_value;
-    if (row_builder_leaves_out(builder, index) && !table_key_has(builder->row->key, index)) {
+    if (appending_leaves_out(appending, index)) {
         cell->kind = CELL_ABSENT;
     } else if (column->source == FROM_FIELD) {
         return appending_fill_field(appending, cell, column, field);
@@ -133,8 +219,8 @@ static bool appending_fill_column(struct appending *appending, size_t index)
     }
     cell_choose_bytes(cell, column);
     if (has_value) {
-        appending_need_raw(appending, column->name, "the column of that name isn't for a field",
-                           &column->warned);
+        appending_warn_of_raw(appending, column->subject, column->name,
+                              "the column of that name isn't for a field");
     }
     return true;
 }
@@ -152,8 +238,8 @@ static void appending_check_names(struct appending *appending)
     for (size_t i = 0; i < row->extra_count; i++) {
         if (!yyjson_is_null(yyjson_obj_iter_get_val(row->extras[i])) &&
             !(may_add && ddl_may_add(def, row->extras[i]))) {
-            appending_need_raw(appending, change_json_name(row->extras[i]),
-                               "the field gets no column", &def->warned);
+            appending_warn_of_raw(appending, def->subject, change_json_name(row->extras[i]),
+                                  "the field gets no column");
         }
     }
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
@@ -162,18 +248,17 @@ static void appending_check_names(struct appending *appending)
         } else if (def->map != NULL &&
                    field_map_find(def->map, change_json_name(name), yyjson_get_len(name))
                        ->is_displaced) {
-            appending_need_raw(appending, change_json_name(name), "its column is another field's",
-                               NULL);
+            appending_need_raw(appending, change_json_name(name), "its column is another field's");
         } else if (yyjson_get_len(name) > def->dialect->name_max &&
                    (def->map == NULL ||
                     !mapping_lists(&def->map->scope, builder->source->settings->rename,
                                    change_json_name(name)))) {
-            appending_need_raw(appending, change_json_name(name),
-                               "the name is too long for a column", &def->warned);
+            appending_warn_of_raw(appending, def->subject, change_json_name(name),
+                                  "the name is too long for a column");
         }
     }
     if (count != names.max) {
-        appending_need_raw(appending, "value", "two fields have one name", &def->warned);
+        appending_warn_of_raw(appending, def->subject, "value", "two fields have one name");
     }
 }
 
@@ -184,14 +269,19 @@ static void appending_check_value(struct appending *appending)
     const bool has_envelope = change->row.text.at != value.at;
 
     if (change->event != NULL) {
-        appending_need_raw(appending, "value", "a change event", NULL);
+        /* Only kafka_raw has `before` and `source`. With an exclusion the row goes without them. */
+        if (!appending->may_exclude || !compat_names_events(appending->builder->def) ||
+            !appending->has_op ||
+            !(yyjson_is_obj(change->row.json) || change_part_is_null(&change->row))) {
+            appending_need_raw(appending, "value", "a change event");
+        }
     } else if (!yyjson_is_obj(change->row.json) ||
                memchr(value.at, '\0', (size_t)value.size) != NULL) { /* the parser ends there */
-        appending_need_raw(appending, "value", "no JSON object", NULL);
+        appending_need_raw(appending, "value", "no JSON object");
     } else if (has_envelope && (!appending->may_exclude || change->row.type == NULL)) {
-        appending_need_raw(appending, "value", "an envelope", NULL);
+        appending_need_raw(appending, "value", "an envelope");
     } else if (!appending->has_value && !appending->may_exclude) {
-        appending_need_raw(appending, "value", "its row looks like a tombstone's", NULL);
+        appending_need_raw(appending, "value", "its row looks like a tombstone's");
     }
 }
 
@@ -215,7 +305,7 @@ bool row_builder_fill_appended(struct row_builder *builder)
     if (appending.why != NULL && appending.may_exclude) {
         char *why = mem_print("%s, and kafka_raw would get the excluded fields", appending.why);
 
-        ok = row_builder_refuse(builder, appending.subject, why);
+        ok = row_builder_refuse(builder, appending.field, why);
         free(why);
     } else if (appending.why != NULL && raw != NULL) { /* or it has kafka_value, or gets it now */
         struct cell *cell = &builder->row->cells[raw - def->columns];

@@ -2,7 +2,9 @@
 #include "table/row_builder.h"
 
 #include "base/log.h"
+#include "table/cell_fit.h"
 #include "table/compat.h"
+#include "table/headers.h"
 #include "table/jdbc.h"
 #include "table/soft_delete.h"
 
@@ -47,20 +49,18 @@ void row_builder_match(struct row_builder *builder, const struct change_part *pa
             row->fields[near] =
                 (struct field){.json = yyjson_obj_iter_get_val(name), .type = member};
         } else if (yyjson_obj_get(part->json, text) == row->fields[near].json &&
-                   !table_def_keeps_value(builder->def) &&
-                   warn_once(&column->warned, WARN_OF_NAME)) {
-            copy_warning_add(builder->def->warnings, COPY_NAME_CLASH,
-                             "%s: a record has the same field twice, and the column %s gets the "
-                             "first value. A column kafka_value keeps both",
-                             builder->def->name, column->name);
+                   !table_def_keeps_value(builder->def) && !builder->def->is_appended) {
+            warning_say(WARN_FIELD_TWICE, column->subject,
+                        "%s: a record has the same field twice, and the column %s gets the "
+                        "first value. A column kafka_value keeps both",
+                        builder->def->name, column->name);
         }
         if (column->source != FROM_FIELD && strcmp(text, CHANGE_DELETED_FIELD) != 0 &&
-            !jdbc_prefers_field(builder->def, column) && warn_once(&column->warned, WARN_OF_NAME)) {
-            copy_warning_add(
-                builder->def->warnings, COPY_NAME_CLASH,
-                "%s: the column %s gets a part of the record itself, and not the field of "
-                "that name. To keep that field, rename it in the source",
-                builder->def->name, column->name);
+            !jdbc_prefers_field(builder->def, column) && !builder->def->is_appended) {
+            warning_say(WARN_RESERVED_NAME, column->subject,
+                        "%s: the column %s gets a part of the record itself, and not the field of "
+                        "that name. To keep that field, rename it in the source",
+                        builder->def->name, column->name);
         }
         cell_note_field_name(builder->def, column,
                              (struct bytes){.at = text, .size = (int64_t)yyjson_get_len(name)});
@@ -78,16 +78,16 @@ void row_keep_usual(const struct row *row, struct table_def *def, const struct c
     bool may_keep = change->row.type == NULL;
 
     table_def_forget_usual(def);
-    def->usual_map = def->map;
+    def->cache.usual_map = def->map;
     for (size_t i = 0; i < row->extra_count; i++) {
         may_keep &= !yyjson_is_null(yyjson_obj_iter_get_val(row->extras[i]));
     }
-    def->usual_fields = mem_array(names.max, sizeof(*def->usual_fields));
+    def->cache.usual_fields = mem_array(names.max, sizeof(*def->cache.usual_fields));
     for (yyjson_val *name; may_keep && (name = yyjson_obj_iter_next(&names)) != NULL;) {
         const char *text = change_json_name(name);
         size_t size = yyjson_get_len(name);
 
-        def->usual_fields[def->usual_count++] =
+        def->cache.usual_fields[def->cache.usual_count++] =
             (struct usual_field){.name = memcpy(mem_zero(size), text, size),
                                  .name_size = size,
                                  .is_excluded = field_map_excludes(def->map, text),
@@ -98,10 +98,10 @@ void row_keep_usual(const struct row *row, struct table_def *def, const struct c
 bool row_match_usual(struct row *row, const struct table_def *def, const struct change *change)
 {
     yyjson_obj_iter names = yyjson_obj_iter_with(change->row.json);
-    const struct usual_field *usual = def->usual_fields;
+    const struct usual_field *usual = def->cache.usual_fields;
 
-    if (names.max == 0 || names.max != def->usual_count || change->row.type != NULL ||
-        def->usual_map != def->map) {
+    if (names.max == 0 || names.max != def->cache.usual_count || change->row.type != NULL ||
+        def->cache.usual_map != def->map) {
         return false;
     }
     row_reserve(row, def->count + 1);
@@ -133,6 +133,14 @@ static void cell_fill_deleted(struct cell *cell, const struct column *column, bo
     }
 }
 
+/* A name that PostgreSQL would refuse counts as none. */
+static struct bytes bytes_of_name(const char *name)
+{
+    const struct bytes text = {.at = name, .size = name == NULL ? -1 : (int64_t)strlen(name)};
+
+    return name != NULL && cell_fit_is_text(text) ? text : (struct bytes){.size = -1};
+}
+
 bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
                            const struct column *column, bool in_key)
 {
@@ -162,6 +170,12 @@ bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
     case FROM_VALUE:
     case FROM_RAW:
         text = change_value(change);
+        break;
+    case FROM_SCHEMA:
+        text = bytes_of_name(change->schema_name);
+        break;
+    case FROM_HEADERS:
+        text = headers_write(change->record->headers, &cell->room);
         break;
     case FROM_KEY:
     case FROM_FIELD:
@@ -232,8 +246,9 @@ static void row_builder_warn_of_left_out(const struct row_builder *builder, stru
                                          yyjson_val *json)
 {
     if (json != NULL && !yyjson_is_null(json) && column->generation != GENERATED_STORED &&
-        jdbc_is_missed(builder->source->settings) && warn_once(&column->warned, WARN_OF_JDBC)) {
-        log_warning(
+        jdbc_is_missed(builder->source->settings)) {
+        warning_say(
+            WARN_GENERATED_COLUMN, column->subject,
             "%s: the database fills the column %s, so the records' values for it are lost. A JDBC "
             "sink writes them. To do that from now on, set output.table.rules = jdbc",
             builder->def->name, column->name);
@@ -268,15 +283,13 @@ static enum cell_kind row_builder_null(const struct row_builder *builder, struct
         if (row_builder_drops_not_null(builder, column)) {
             return CELL_NULL;
         }
-        if (warn_once(&column->warned, WARN_OF_DEFAULT)) {
-            copy_warning_add(builder->def->warnings, COPY_NARROW_COLUMN,
-                             "%s: a null became the default of the column %s. It is NOT NULL. To "
-                             "keep nulls from now on, run: ALTER TABLE %s ALTER %s DROP NOT NULL",
-                             builder->def->name, column->name, builder->def->root_name,
-                             column->sql_name);
-        }
-    } else if (warn_once(&column->warned, WARN_OF_DEFAULT)) {
-        log_warning("%s: a null became the default of the column %s. %s", builder->def->name,
+        warning_say(WARN_REFUSED_NULL, column->subject,
+                    "%s: a null became the default of the column %s. It is NOT NULL. To "
+                    "keep nulls from now on, run: ALTER TABLE %s ALTER %s DROP NOT NULL",
+                    builder->def->name, column->name, builder->def->root_name, column->sql_name);
+    } else {
+        warning_say(WARN_NULL_AS_DEFAULT, column->subject,
+                    "%s: a null became the default of the column %s. %s", builder->def->name,
                     column->name,
                     column->is_required ? "It is NOT NULL"
                                         : "With output.table.upsert = merge it would be NULL");
@@ -327,8 +340,9 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
         cell->kind = row_builder_null(builder, column);
         /* The sinks' result depends on a setting that may be the worker's, so it isn't known. */
         if (builder->def->is_jdbc && cell->kind == CELL_NULL && field.type != NULL &&
-            field.type->has_default && warn_once(&column->warned, WARN_OF_JDBC)) {
-            log_warning("%s: a null stays NULL in the column %s, though its field has a default. A "
+            field.type->has_default) {
+            warning_say(WARN_KEPT_NULL, column->subject,
+                        "%s: a null stays NULL in the column %s, though its field has a default. A "
                         "JDBC sink writes that default, unless replace.null.with.default is false",
                         builder->def->name, column->name);
         }

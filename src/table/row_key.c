@@ -131,13 +131,10 @@ static void warn_of_surplus_field(const struct row_builder *builder, const struc
          row_part_field(def, part, &def->columns[key->columns[0]]).json == NULL)) {
         return;
     }
-    if (warn_once(&def->warned, WARN_OF_KEY)) {
-        copy_warning_add(
-            def->warnings, COPY_WRONG_KEY,
-            "%s: a record's key has the field %.63s, which the primary key lacks. So records "
-            "that differ only there take each other's place",
-            def->name, surplus);
-    }
+    warning_say(WARN_SURPLUS_KEY_FIELD, def->subject,
+                "%s: a record's key has the field %.63s, which the primary key lacks. So records "
+                "that differ only there take each other's place",
+                def->name, surplus);
 }
 
 /* The settings may name a part of a record's key on purpose. But Debezium's key is the source's
@@ -146,16 +143,17 @@ static void warn_of_wider_key(const struct row_builder *builder, const struct ta
 {
     const struct table_def *def = builder->def;
     const struct change_part *part = &builder->change->key;
-    struct column *first = &def->columns[key->columns[0]];
+    const struct column *first = &def->columns[key->columns[0]];
     const char *surplus;
 
     if (!builder->change->is_debezium || yyjson_obj_size(part->json) <= key->count ||
-        !warn_once(&first->warned, WARN_OF_KEY)) {
+        !warning_is_due(WARN_MERGED_ROWS, def->subject)) {
         return;
     }
     surplus = key_surplus_field(builder, key);
     if (surplus != NULL && row_part_name(def, part, first) != NULL) {
-        log_warning("%s: Debezium's key has the field %.63s, which the table's key lacks. Rows "
+        warning_say(WARN_MERGED_ROWS, def->subject,
+                    "%s: Debezium's key has the field %.63s, which the table's key lacks. Rows "
                     "that differ only there become one row. If the source can have such rows, fill "
                     "a new table that has the whole key, also in output.table.key.fields",
                     def->name, surplus);
@@ -351,28 +349,18 @@ static bool key_is_same_number(const char *key_text, yyjson_val *value)
 static void warn_of_contradiction(const struct row_builder *builder, const struct column *column,
                                   const char *key_text)
 {
-    static const char ADVICE[] =
-        "If the value's field identifies the row, set output.table.key = value. To keep both, "
-        "rename that field before it reaches the topic";
     yyjson_val *value = builder->row->fields[column - builder->def->columns].json;
     const char *value_text = scalar_text(value);
     const bool is_auto = builder->source->settings->key == TABLE_KEY_AUTO;
-    char *text;
 
-    if (key_text == NULL || value_text == NULL || strcmp(key_text, value_text) == 0 ||
-        key_is_same_number(key_text, value) ||
-        !warn_once(&builder->def->warned, is_auto ? WARN_OF_KEY : WARN_OF_CHOSEN_KEY)) {
-        return;
+    if (key_text != NULL && value_text != NULL && strcmp(key_text, value_text) != 0 &&
+        !key_is_same_number(key_text, value)) {
+        warning_say(is_auto ? WARN_CONTRADICTED_KEY : WARN_CHOSEN_KEY, builder->def->subject,
+                    "%s: a record's key is %.60s, but its value has %s = %.60s. The key counts. If "
+                    "the value's field identifies the row, set output.table.key = value. To keep "
+                    "both, rename that field before it reaches the topic",
+                    builder->def->name, key_text, column->name, value_text);
     }
-    text = mem_print("%s: a record's key is %.60s, but its value has %s = %.60s",
-                     builder->def->name, key_text, column->name, value_text);
-    if (is_auto) {
-        copy_warning_add(builder->def->warnings, COPY_WRONG_KEY, "%s. The key counts. %s", text,
-                         ADVICE);
-    } else {
-        log_warning("%s. The key counts. %s", text, ADVICE);
-    }
-    free(text);
 }
 
 /* A serial column is mostly meant to number the rows, not to take the record's key. So warn when
@@ -392,19 +380,17 @@ static void warn_of_serial(const struct row_builder *builder, const struct colum
     if (!is_serial || row_part_field(def, &builder->change->row, column).json != NULL) {
         return;
     }
-    if (def->serial_keys == NULL) {
-        def->serial_keys = mem_array(SERIAL_KEYS_KEPT, sizeof(*def->serial_keys));
+    if (def->cache.serial_keys == NULL) {
+        def->cache.serial_keys = mem_array(SERIAL_KEYS_KEPT, sizeof(*def->cache.serial_keys));
     }
     number = strtoull(key_text, NULL, 10);
-    seen = &def->serial_keys[number % SERIAL_KEYS_KEPT];
-    if (seen->number == number + 1 && seen->offset != offset &&
-        warn_once(&def->warned, WARN_OF_KEY)) {
-        copy_warning_add(
-            def->warnings, COPY_WRONG_KEY,
-            "%s: records with the same key take each other's place, as the serial column "
-            "%s gets the record's key. If each record shall be a new row, set "
-            "output.table.key = none; else output.table.key = key",
-            def->name, column->name);
+    seen = &def->cache.serial_keys[number % SERIAL_KEYS_KEPT];
+    if (seen->number == number + 1 && seen->offset != offset) {
+        warning_say(WARN_SERIAL_KEY, def->subject,
+                    "%s: records with the same key take each other's place, as the serial column "
+                    "%s gets the record's key. If each record shall be a new row, set "
+                    "output.table.key = none; else output.table.key = key",
+                    def->name, column->name);
     }
     *seen = (struct serial_key){.number = number + 1, .offset = offset};
 }
@@ -412,8 +398,7 @@ static void warn_of_serial(const struct row_builder *builder, const struct colum
 /* In a change event, key and row agree. A transform that flattens it may end that. */
 static bool may_warn_of_key(const struct row_builder *builder)
 {
-    return builder->change->event == NULL && builder->change->row.json != NULL &&
-           !was_warned(builder->def->warned, WARN_OF_KEY);
+    return builder->change->event == NULL && builder->change->row.json != NULL;
 }
 
 /* ---- the key's cells ---- */

@@ -60,14 +60,13 @@ void row_builder_mark_toast_in_before(struct row_builder *builder)
 
 void row_warn_of_null(const struct table_def *def, struct column *column)
 {
-    if (warn_once(&column->warned, WARN_OF_NULL)) {
-        copy_warning_add(
-            def->warnings, COPY_ERASED_VALUE,
-            "%s: an update's null erases a large value in the column %s. The source may "
-            "still have that value: for such types Debezium also sends null if an update "
-            "didn't touch it. Set REPLICA IDENTITY FULL in the source. Then "
-            "a new snapshot brings lost values back, or: %s",
-            def->name, column->name, advice_command("repair").text);
+    if (warning_is_due(WARN_ERASED_VALUE, column->subject)) {
+        warning_say(WARN_ERASED_VALUE, column->subject,
+                    "%s: an update's null erases a large value in the column %s. The source may "
+                    "still have that value: for such types Debezium also sends null if an update "
+                    "didn't touch it. Set REPLICA IDENTITY FULL in the source. Then "
+                    "a new snapshot brings lost values back, or: %s",
+                    def->name, column->name, advice_command("repair").text);
     }
 }
 
@@ -82,7 +81,7 @@ static bool builder_key_has(const struct row_builder *builder, size_t column)
 
 /* Without the setting, the log says once which key the job takes. If the job's rule is unknown,
  * that is the primary key: it may leave an old row, but it never overwrites another one. If the
- * rule is undecided, output_table_store sees WARN_OF_PARTITIONED, and stops the job. */
+ * rule is undecided, output_table_store sees has_used_source_key, and stops the job. */
 static bool builder_takes_record_key(const struct row_builder *builder)
 {
     enum partitioned_key setting = builder->source->settings->partitioned_key;
@@ -93,9 +92,10 @@ static bool builder_takes_record_key(const struct row_builder *builder)
     if (setting != PARTITIONED_KEY_AUTO) {
         return setting == PARTITIONED_KEY_RECORD;
     }
-    if (!warn_once(&builder->def->warned, WARN_OF_PARTITIONED)) {
+    if (builder->def->cache.has_used_source_key) {
         return is_record;
     }
+    builder->def->cache.has_used_source_key = true;
     if (is_record) {
         log_notice("%s: the records' key lacks a column that the table is partitioned by, and "
                    "identifies a row without it. If several rows may share a record's key, set "
@@ -107,12 +107,12 @@ static bool builder_takes_record_key(const struct row_builder *builder)
             "source share a record's key, you may set output.table.partitioned.key = record",
             table);
     } else if (rule == PARTITIONED_KEY_UNKNOWN) {
-        copy_warning_add(builder->def->warnings, COPY_WRONG_KEY,
-                         "%s: nothing tells whether release 0.4 or 0.5 has filled this partitioned "
-                         "table. The whole primary key identifies a row, as in 0.4, so updates and "
-                         "deletes may leave old rows. After 0.5, set output.table.partitioned.key "
-                         "= record; after 0.4, set it to primary",
-                         table);
+        warning_say(WARN_UNKNOWN_PARTITIONED_KEY, builder->def->subject,
+                    "%s: nothing tells whether release 0.4 or 0.5 has filled this partitioned "
+                    "table. The whole primary key identifies a row, as in 0.4, so updates and "
+                    "deletes may leave old rows. After 0.5, set output.table.partitioned.key "
+                    "= record; after 0.4, set it to primary",
+                    table);
     }
     return is_record;
 }
@@ -123,7 +123,7 @@ const struct table_key *row_builder_source_key(struct row_builder *builder,
                                                const struct table_key *key)
 {
     struct table_def *def = builder->def;
-    struct table_key *own = &def->source_key;
+    struct table_key *own = &def->cache.source_key;
     size_t size = yyjson_obj_size(builder->change->key.json);
     size_t found = 0;
 
@@ -207,15 +207,12 @@ bool row_builder_check_key(struct row_builder *builder)
                                       "a column of the table's key that the record's key has lost. "
                                       "Give the table the primary key that its source has now");
         }
-        if (warn_once(&def->warned, WARN_OF_OLD_KEY)) {
-            copy_warning_add(
-                def->warnings, COPY_UNKNOWN_OLD_KEY,
-                "%s: the table's key has the column %s, which the records' key lacks, and "
-                "an event may not tell its old value. Then a delete misses its row, and an "
-                "update of that column adds a row. Give the table its source's primary "
-                "key, or set REPLICA IDENTITY FULL in the source",
-                def->name, column->name);
-        }
+        warning_say(WARN_UNKNOWN_OLD_KEY, def->subject,
+                    "%s: the table's key has the column %s, which the records' key lacks, and "
+                    "an event may not tell its old value. Then a delete misses its row, and an "
+                    "update of that column adds a row. Give the table its source's primary "
+                    "key, or set REPLICA IDENTITY FULL in the source",
+                    def->name, column->name);
     }
     return true;
 }
@@ -238,33 +235,31 @@ bool row_builder_may_hide_key_change(const struct row_builder *builder)
     }
     /* A column that the records' key lacks has its own warning. */
     return (type == NULL || required >= 2) && yyjson_obj_size(change->key.json) > 0 &&
-           !was_warned(builder->def->warned, WARN_OF_OLD_KEY) && change_is_from_postgres(change);
+           warning_is_due(WARN_UNKNOWN_OLD_KEY, builder->def->subject) &&
+           change_is_from_postgres(change);
 }
 
 void row_warn_of_spared(struct table_def *def, const char *topic)
 {
     char shown[TEXT_SHOWN_SIZE];
 
-    if (warn_once(&def->warned, WARN_OF_SPARED)) {
-        log_warning("%s: a truncate has left the rows of other topics, such as '%s'. If that is "
-                    "an earlier topic of the same source table, delete the rows that have it in "
-                    "kafka_topic. See oncesink-events(7), Several sources in one table",
-                    def->name, text_shown(topic, shown));
-    }
+    warning_say(WARN_SPARED_ROWS, def->subject,
+                "%s: a truncate has left the rows of other topics, such as '%s'. If that is "
+                "an earlier topic of the same source table, delete the rows that have it in "
+                "kafka_topic. See oncesink-events(7), Several sources in one table",
+                def->name, text_shown(topic, shown));
 }
 
 void row_warn_of_no_row(struct table_def *def)
 {
-    if (warn_once(&def->warned, WARN_OF_NO_ROW)) {
-        copy_warning_add(
-            def->warnings, COPY_UPDATE_WITHOUT_ROW,
-            "%s: an update has found no row with its key, and has added one. If the source's table "
-            "has REPLICA IDENTITY USING INDEX, the update may have changed the key, and the old "
-            "row stays: set REPLICA IDENTITY FULL there. Otherwise the job hasn't got the row's "
-            "insert, as without a snapshot or from a compacted topic. See "
-            "oncesink-troubleshooting(7), When the copy may be wrong",
-            def->name);
-    }
+    warning_say(
+        WARN_UPDATE_WITHOUT_ROW, def->subject,
+        "%s: an update has found no row with its key, and has added one. If the source's table "
+        "has REPLICA IDENTITY USING INDEX, the update may have changed the key, and the old "
+        "row stays: set REPLICA IDENTITY FULL there. Otherwise the job hasn't got the row's "
+        "insert, as without a snapshot or from a compacted topic. See "
+        "oncesink-troubleshooting(7), When the copy may be wrong",
+        def->name);
 }
 
 /* With the default REPLICA IDENTITY a key of zero is true, and all other fields are stand-ins. With
@@ -289,15 +284,14 @@ void row_builder_warn_of_stand_in_key(struct row_builder *builder)
         /* The fields that a transform adds begin with two underscores. */
         if ((yyjson_is_raw(value) || yyjson_is_str(value)) && !json_is_zero(value) &&
             yyjson_obj_get(change->key.json, text) == NULL && strncmp(text, "__", 2) != 0 &&
-            warn_once(&builder->def->warned, WARN_OF_ZERO_KEY)) {
-            copy_warning_add(
-                builder->def->warnings, COPY_ZERO_KEY,
-                "%s: a delete's key has zero or nothing for %.63s. If the source's table "
-                "has REPLICA IDENTITY USING INDEX, and that index lacks this column, "
-                "Debezium has made the key up, and deletes miss their rows or hit others. "
-                "Then set REPLICA IDENTITY FULL there; %s finds the wrong rows. Otherwise "
-                "all is well",
-                builder->def->name, change_json_name(zero), advice_command("compare").text);
+            warning_is_due(WARN_ZERO_KEY, builder->def->subject)) {
+            warning_say(WARN_ZERO_KEY, builder->def->subject,
+                        "%s: a delete's key has zero or nothing for %.63s. If the source's table "
+                        "has REPLICA IDENTITY USING INDEX, and that index lacks this column, "
+                        "Debezium has made the key up, and deletes miss their rows or hit others. "
+                        "Then set REPLICA IDENTITY FULL there; %s finds the wrong rows. Otherwise "
+                        "all is well",
+                        builder->def->name, change_json_name(zero), advice_command("compare").text);
         }
     }
 }

@@ -261,7 +261,7 @@ static bool moves_add_table(struct moves *moves, const struct target *old, const
     const size_t old_prefix = old->schema == NULL ? 0 : strlen(old->schema) + 1;
     const char *name = now->sql_name + (now->schema == NULL ? 0 : strlen(now->schema) + 1);
 
-    if (moves->def->release != RELEASE_NONE) {
+    if (moves->def->compat.release != RELEASE_NONE) {
         return err_set(
             err, ERR_SETTINGS, 0,
             "the new mapping would rename the table %s. But the job knows only by that name "
@@ -317,7 +317,8 @@ static bool moves_check_others(const struct moves *moves, const struct target *o
         const struct topic_target *other = targets->topics[i];
 
         if (targets_find(moves->old_targets, other->topic) == old && other->target != now) {
-            log_warning("the topic '%s' now fills %s. Its earlier rows stay in %s, which it has "
+            warning_say(WARN_MOVED_TOPIC, 0,
+                        "the topic '%s' now fills %s. Its earlier rows stay in %s, which it has "
                         "shared with '%s'",
                         moves->topic, now->name, old->name, other->topic);
             *may_rename_out = false;
@@ -370,7 +371,8 @@ static void stored_warn_of_exclusions(const struct table_settings *settings, con
     char *lost = config_mapping_lost_entry(exclude, settings->exclude);
 
     if (lost != NULL || (include != NULL && settings->include == NULL)) {
-        log_warning("the tables may now get fields that were left out by output.table.%s = %s. If "
+        warning_say(WARN_LOST_EXCLUSION, 0,
+                    "the tables may now get fields that were left out by output.table.%s = %s. If "
                     "that isn't meant, set it again, and erase their values",
                     lost != NULL ? "exclude" : "include", lost != NULL ? exclude : include);
     }
@@ -386,7 +388,8 @@ static void stored_warn_of_keys(const struct config *config, const char *stored)
     const bool was_string = strstr(stored, STRING_KEYS) != NULL;
 
     if (was_string != (strstr(text, STRING_KEYS) != NULL)) {
-        log_warning("the tables were filled %s key.format = string. A key that is a JSON object or "
+        warning_say(WARN_KEY_FORMAT, 0,
+                    "the tables were filled %s key.format = string. A key that is a JSON object or "
                     "has quotes now gets another form, and misses its old row. If the topics have "
                     "such keys, take the change back",
                     was_string ? "with" : "without");

@@ -1,6 +1,7 @@
 #include "table/table_def.h"
 
 #include "base/count.h"
+#include "base/hash.h"
 #include "base/strbuf.h"
 
 #include <ctype.h>
@@ -30,17 +31,23 @@ static int member_word(yyjson_val *object, const char *name, const char *const *
     return 0;
 }
 
-enum column_source column_source_of(const char *name)
+const char *column_source_name(enum column_source source)
 {
     static const char *const NAMES[COLUMN_SOURCES] = {
         [FROM_TOPIC] = "kafka_topic",     [FROM_PARTITION] = "kafka_partition",
         [FROM_OFFSET] = "kafka_offset",   [FROM_TIMESTAMP] = "kafka_timestamp",
         [FROM_KEY] = "kafka_key",         [FROM_VALUE] = "kafka_value",
         [FROM_DELETED] = "kafka_deleted", [FROM_RAW] = "kafka_raw",
+        [FROM_SCHEMA] = "kafka_schema",   [FROM_HEADERS] = "kafka_headers",
     };
 
+    return NAMES[source];
+}
+
+enum column_source column_source_of(const char *name)
+{
     for (enum column_source source = FROM_TOPIC; source < COLUMN_SOURCES; source++) {
-        if (strcasecmp(NAMES[source], name) == 0) {
+        if (strcasecmp(column_source_name(source), name) == 0) {
             return source;
         }
     }
@@ -74,8 +81,8 @@ static bool column_read(struct column *column, yyjson_val *json, const struct di
         .is_strict = member_is_true(json, "strict"),
         .is_literal = member_is_true(json, "literal"),
     };
-    if (column->source == FROM_RAW) {
-        column->source = FROM_FIELD; /* until append_define */
+    if (column->source >= FROM_RAW) {
+        column->source = FROM_FIELD;
     }
     dialect->read_type(column);
     return true;
@@ -120,19 +127,22 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
     def->name = member_text(root, "name");
     def->root_name = root_name != NULL ? root_name : def->name;
     def->dialect = member_is_true(root, "database") ? &DIALECT_POSTGRES : &DIALECT_SQLITE;
-    def->order = (enum table_order)member_word(root, "order", ORDERS, (int)COUNT(ORDERS));
-    def->is_ordered_by_keys = member_is_true(root, "key_order");
-    def->takes_copy = member_is_true(root, "copy");
-    def->has_row_checks = member_is_true(root, "judges");
-    def->has_children = member_is_true(root, "heirs");
-    def->shows_xmin = member_is_true(root, "xmin");
-    def->is_utc = member_is_true(root, "utc");
-    def->id = yyjson_get_sint(yyjson_obj_get(root, "id"));
-    def->primary_name = member_text(root, "primary");
-    def->primary_table = primary_table != NULL ? primary_table : def->name;
-    def->parents = yyjson_obj_get(root, "parents");
-    def->cascades = yyjson_obj_get(root, "cascades");
-    def->bases = yyjson_obj_get(root, "bases");
+    def->postgres.order = (enum table_order)member_word(root, "order", ORDERS, (int)COUNT(ORDERS));
+    def->postgres.is_ordered_by_keys = member_is_true(root, "key_order");
+    def->postgres.takes_copy = member_is_true(root, "copy");
+    def->postgres.has_row_checks = member_is_true(root, "judges");
+    def->postgres.has_children = member_is_true(root, "heirs");
+    def->postgres.shows_xmin = member_is_true(root, "xmin");
+    def->postgres.is_utc = member_is_true(root, "utc");
+    def->compat.is_of_0_8 = member_is_true(root, "of_0_8");
+    def->postgres.id = yyjson_get_sint(yyjson_obj_get(root, "id"));
+    def->postgres.primary_name = member_text(root, "primary");
+    def->postgres.primary_table = primary_table != NULL ? primary_table : def->name;
+    def->postgres.parents = yyjson_obj_get(root, "parents");
+    def->postgres.cascades = yyjson_obj_get(root, "cascades");
+    def->postgres.bases = yyjson_obj_get(root, "bases");
+    def->subject =
+        def->name == NULL ? 0 : hash_join(warning_subject(def->name), (uint64_t)def->postgres.id);
     def->columns = mem_array(columns.max, sizeof(*def->columns));
     def->keys = mem_array(keys.max, sizeof(*def->keys));
     for (yyjson_val *json; (json = yyjson_arr_iter_next(&columns)) != NULL;) {
@@ -141,6 +151,8 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
         if (!column_read(column, json, def->dialect)) {
             return false;
         }
+        column->subject = hash_join(hash_join(def->subject, warning_subject(column->name)),
+                                    warning_subject(column->type));
         def->name_bits |= name_bit(column->name, column->name_size);
         column->is_domain = member_is_true(yyjson_obj_get(root, "domains"), column->name);
         column->is_partition_key =
@@ -155,8 +167,8 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
             return false;
         }
     }
-    def->dropped_count = yyjson_get_uint(yyjson_obj_get(root, "dropped"));
-    def->limited = member_text(root, "limited");
+    def->postgres.dropped_count = yyjson_get_uint(yyjson_obj_get(root, "dropped"));
+    def->postgres.limited = member_text(root, "limited");
     return def->name != NULL;
 }
 
@@ -165,7 +177,6 @@ struct table_def *table_def_new(const char *json)
     struct table_def *def = mem_zero(sizeof(*def));
 
     def->text = mem_text(json);
-    def->warnings = mem_zero(sizeof(*def->warnings));
     def->doc = yyjson_read(json, strlen(json), YYJSON_READ_ALLOW_INVALID_UNICODE);
     if (!table_def_read(def, yyjson_doc_get_root(def->doc))) {
         table_def_free(def);
@@ -176,11 +187,11 @@ struct table_def *table_def_new(const char *json)
 
 void table_def_forget_usual(struct table_def *def)
 {
-    while (def->usual_count > 0) {
-        free(def->usual_fields[--def->usual_count].name);
+    while (def->cache.usual_count > 0) {
+        free(def->cache.usual_fields[--def->cache.usual_count].name);
     }
-    free(def->usual_fields);
-    def->usual_fields = NULL;
+    free(def->cache.usual_fields);
+    def->cache.usual_fields = NULL;
 }
 
 void table_def_free(struct table_def *def)
@@ -195,15 +206,25 @@ void table_def_free(struct table_def *def)
         free(def->keys[i].columns);
     }
     table_def_forget_usual(def);
-    copy_warnings_deinit(def->warnings);
-    free(def->warnings);
     free(def->columns);
     free(def->keys);
-    free(def->serial_keys);
-    free(def->source_key.columns);
+    free(def->cache.serial_keys);
+    free(def->cache.source_key.columns);
     yyjson_doc_free(def->doc);
     free(def->text);
     free(def);
+}
+
+void table_def_take_column(struct table_def *def, enum column_source source)
+{
+    for (size_t i = 0; i < def->count; i++) {
+        struct column *column = &def->columns[i];
+
+        if (column_source_of(column->name) == source && column->generation == GENERATED_NEVER) {
+            column->source = source;
+            def->parts[source] = column;
+        }
+    }
 }
 
 /* ---- questions ---- */
@@ -213,34 +234,16 @@ void table_def_inherit(struct table_def *def, const struct table_def *old)
     if (def == NULL || old == NULL) {
         return;
     }
-    *def->warnings = *old->warnings;
-    *old->warnings = (struct copy_warnings){0};
-    def->renewal_ms = old->renewal_ms;
-    def->warned = old->warned & ~(1ULL << WARN_OF_EMPTY); /* a new column may stay empty, too */
+    def->cache.has_used_source_key = old->cache.has_used_source_key;
     for (size_t i = 0; i < def->count; i++) {
         struct column *column = &def->columns[i];
         const struct column *before = table_def_column(old, column->name, column->name_size, i);
 
         if (before != NULL && strcmp(before->type, column->type) == 0) {
-            column->warned = before->warned;
+            column->is_near_miss = before->is_near_miss;
             column->has_field = before->has_field;
             column->field_hash = before->field_hash;
         }
-    }
-}
-
-void table_def_renew_warnings(struct table_def *def, int64_t now_ms)
-{
-    enum { HOUR_MS = 3600 * 1000 };
-
-    if (now_ms < def->renewal_ms) {
-        return;
-    }
-    def->renewal_ms = now_ms + HOUR_MS;
-    def->warned &= ~(1ULL << WARN_OF_OLD_KEY | 1ULL << WARN_OF_ZERO_KEY | 1ULL << WARN_OF_NO_ROW |
-                     1ULL << WARN_OF_REPEAT | 1ULL << WARN_OF_DUPLICATES | 1ULL << WARN_OF_RETRY);
-    for (size_t i = 0; i < def->count; i++) {
-        def->columns[i].warned &= ~(1ULL << WARN_OF_NULL);
     }
 }
 
@@ -250,7 +253,8 @@ bool table_def_differs(const struct table_def *def, const struct table_def *old)
     bool has_new_root = strcmp(def->root_name, old->root_name) != 0; /* 0.5 didn't store it */
     bool differs = def->count != old->count;
 
-    if (strncmp(old->text, OF_0_4, strlen(OF_0_4)) != 0 && !has_new_root && def->id == old->id) {
+    if (strncmp(old->text, OF_0_4, strlen(OF_0_4)) != 0 && !has_new_root &&
+        def->postgres.id == old->postgres.id) {
         return strcmp(def->text, old->text) != 0;
     }
     for (size_t i = 0; !differs && i < def->count; i++) {
@@ -318,17 +322,19 @@ static bool ids_have(yyjson_val *list, int64_t wanted)
 
 bool table_def_refers_to(const struct table_def *def, const struct table_def *parent)
 {
-    return def->id != parent->id && ids_have(def->parents, parent->id);
+    return def->postgres.id != parent->postgres.id &&
+           ids_have(def->postgres.parents, parent->postgres.id);
 }
 
 bool table_def_cascades_from(const struct table_def *def, const struct table_def *parent)
 {
-    return ids_have(def->cascades, parent->id);
+    return ids_have(def->postgres.cascades, parent->postgres.id);
 }
 
 bool table_def_is_part_of(const struct table_def *def, const struct table_def *base)
 {
-    return def->id != base->id && ids_have(def->bases, base->id);
+    return def->postgres.id != base->postgres.id &&
+           ids_have(def->postgres.bases, base->postgres.id);
 }
 
 /* The text matches `form`, in which 9 is a digit, x a lower-case hex digit, and - itself. */

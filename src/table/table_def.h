@@ -11,8 +11,8 @@
 #define TABLE_DEF_H
 
 #include "protocol/records.h"
-#include "table/copy_warning.h"
 #include "table/dialect.h"
+#include "table/warning.h"
 
 enum column_kind {
     COLUMN_OTHER, /* any other type of PostgreSQL: it parses the text itself */
@@ -48,7 +48,8 @@ enum column_shape {
     SHAPE_SPARSEVEC,
 };
 
-/* Where a column's value comes from. The column's name decides. */
+/* Where a column's value comes from. The column's name decides. From FROM_RAW on, earlier releases
+ * have given such a column a field, so table_def_take_column must be called, too. */
 enum column_source {
     FROM_FIELD,
     FROM_TOPIC, /* kafka_topic, and so on */
@@ -58,7 +59,9 @@ enum column_source {
     FROM_KEY,
     FROM_VALUE,
     FROM_DELETED,
-    FROM_RAW, /* only with output.table.rules = append */
+    FROM_RAW,     /* only with output.table.rules = append */
+    FROM_SCHEMA,  /* only if compat_names_events, too */
+    FROM_HEADERS, /* only with output.table.headers = store */
     COLUMN_SOURCES,
 };
 
@@ -93,10 +96,12 @@ struct column {
     bool is_domain;
     bool is_partition_key;     /* PostgreSQL then demands it in the primary key */
     struct yyjson_val *labels; /* of an enum; else NULL */
+    uint64_t subject;          /* of warnings; another type is another subject */
 
     /* What the job has seen so far. */
     bool has_field;      /* some record had a field of this name */
-    uint64_t warned;     /* for warn_once */
+    bool is_near_miss;   /* near_miss_judge has let the job go on */
+    int misfits;         /* its last values that it couldn't take, less those that it could */
     uint64_t field_hash; /* of its field's whole name, if that may be truncated; 0 = none came */
 };
 
@@ -132,22 +137,8 @@ struct usual_field {
     bool is_excluded;
 };
 
-struct table_def {
-    char *text; /* the JSON */
-    struct yyjson_doc *doc;
-    const char *name;
-    const char *root_name; /* of a partition's root, where columns are altered; else `name` */
-    const struct dialect *dialect;
-    struct column *columns;
-    size_t count;
-    uint64_t name_bits; /* a Bloom filter of the columns' names: many fields have no column */
-    struct column *parts[COLUMN_SOURCES]; /* the kafka_* columns; NULL = there is none */
-    struct table_key *keys;               /* the primary key first, if there is one */
-    size_t key_count;
-    struct table_key
-        source_key; /* the primary key without what partitioning has added; row_key.c */
-
-    /* PostgreSQL's only. */
+/* What only PostgreSQL's catalog tells. */
+struct table_in_postgres {
     enum table_order order;
     bool is_ordered_by_keys; /* its rows depend on each other through `keys` alone */
     bool takes_copy;         /* COPY works: not for a view, or with row security */
@@ -165,95 +156,60 @@ struct table_def {
     struct yyjson_val *parents;  /* ids of the tables that its foreign keys point to */
     struct yyjson_val *cascades; /* … of those among them whose deletes change its rows */
     struct yyjson_val *bases;    /* … of those that it inherits from, or is a partition of */
+};
 
-    bool is_appended; /* output.table.rules = append */
-    bool is_jdbc;     /* output.table.rules = jdbc */
+/* Which release's rules the table has (compat.h). */
+struct table_compat {
     enum table_release release;
     bool has_skipped_0_4; /* it has a release, and 0.4 hasn't gone on with it */
+    bool is_of_0_8;       /* it has the comment DDL_RULES_0_8 */
     bool pads_times;      /* SQLite's: its declaration has DDL_PADS_TIMES */
     bool has_whole_keys;  /* SQLite's: its only key column has keys such as {"id":1} */
-    bool
-        may_replace_columns; /* SQLite's: the user's SQL doesn't define it, and it has no trigger */
-    uint64_t warned;         /* for warn_once */
-    int64_t renewal_ms;      /* for table_def_renew_warnings */
-    struct copy_warnings *warnings; /* a pointer, so that a const table_def can get more */
+};
+
+/* What the job has learned from the records. */
+struct table_cache {
+    struct table_key source_key;    /* the primary key without what partitioning has added */
+    bool has_used_source_key;       /* no setting has said whether that key finds the rows */
     struct serial_key *serial_keys; /* SERIAL_KEYS_KEPT recent ones, for warn_of_serial; or NULL */
     struct usual_field *usual_fields;
     size_t usual_count;
-    struct field_map *map; /* of the topic whose record is read; NULL = there is no mapping */
     const struct field_map *usual_map; /* the one that `usual_fields` hold for */
 };
 
-/* Warnings that are logged once for each column, or for each table. */
-enum warning {
-    WARN_OF_DEFAULT,     /* a null or a missing field became the default */
-    WARN_OF_FORM,        /* the values may be in another unit or encoding */
-    WARN_OF_ZONE,        /* a time's zone is dropped, or guessed */
-    WARN_OF_KEY,         /* the record's key may not be the row's */
-    WARN_OF_CHOSEN_KEY,  /* output.table.key = key, and a value contradicts its key */
-    WARN_OF_NEW_ROWS,    /* updates and deletes became new rows */
-    WARN_OF_TOMBSTONES,  /* they are skipped */
-    WARN_OF_EMPTY,       /* columns get no field */
-    WARN_OF_NEAR_MISS,   /* near_miss_judge has let the job go on */
-    WARN_OF_ENVELOPE,    /* change events of another form are stored as rows */
-    WARN_OF_POLICY,      /* row security may keep rows from deletes */
-    WARN_OF_RAW,         /* only kafka_raw gives a field back */
-    WARN_OF_NAME,        /* a field can't have the column of its name */
-    WARN_OF_CUT,         /* the column keeps less than the field's type has */
-    WARN_OF_CUT_TIME,    /* … or than a time's text has */
-    WARN_OF_PLACEHOLDER, /* Debezium's placeholder is stored */
-    WARN_OF_NULL,        /* a null may stand for a large value */
-    WARN_OF_OLD_KEY,     /* an event may not tell its row's old key */
-    WARN_OF_ZERO_KEY,    /* a delete's key may be a stand-in */
-    WARN_OF_CASCADE,     /* a parent's delete may hit newer rows */
-    WARN_OF_TRIGGER,     /* the source may have run it already */
-    WARN_OF_REPEAT,      /* Debezium has repeated a change of a key */
-    WARN_OF_DUPLICATES,  /* … or events, in a table without a key */
-    WARN_OF_PARTITIONED, /* no setting says which key finds a partitioned table's rows */
-    WARN_OF_SPARED,      /* a truncate has left the rows of another topic */
-    WARN_OF_BASE,        /* the job fills both this partition and its parent table */
-    WARN_OF_GUESS,       /* a type that may be guessed changes a value */
-    WARN_OF_RETRY,       /* the topic no longer has a retried event */
-    WARN_OF_NO_ROW,      /* an update has found no row */
-    WARN_OF_NO_KEY,      /* output.table.upsert = ignore can tell no duplicate */
-    WARN_OF_SCHEMA,      /* a `schema` that is none is dropped with its envelope */
-    WARN_OF_DELETED,     /* a boolean __deleted deletes nothing */
-    WARN_OF_MIXED,       /* the mapping gives one column to fields of different records */
-    WARN_OF_JDBC,        /* a JDBC sink would have written another row */
-    WARN_OF_NUL,         /* U+0000 is replaced */
-    WARN_OF_SPELLING,    /* one time may be two texts */
-    WARN_OF_VERSION,     /* versions are compared as texts */
-    WARNING_KINDS,
+struct table_def {
+    /* From the catalog. */
+    char *text; /* the JSON */
+    struct yyjson_doc *doc;
+    const char *name;
+    const char *root_name; /* of a partition's root, where columns are altered; else `name` */
+    uint64_t subject;      /* of warnings; the same for each definition of the table */
+    const struct dialect *dialect;
+    struct column *columns;
+    size_t count;
+    uint64_t name_bits; /* a Bloom filter of the columns' names: many fields have no column */
+    struct column *parts[COLUMN_SOURCES]; /* the kafka_* columns; NULL = there is none */
+    struct table_key *keys;               /* the primary key first, if there is one */
+    size_t key_count;
+    bool may_replace_columns; /* SQLite's: it has no trigger, and isn't from the user's SQL */
+    struct table_in_postgres postgres;
+
+    /* From the settings. */
+    bool is_appended;      /* output.table.rules = append */
+    bool is_jdbc;          /* output.table.rules = jdbc */
+    struct field_map *map; /* of the topic whose record is read; NULL = there is no mapping */
+
+    struct table_compat compat;
+    struct table_cache cache;
 };
-_Static_assert(WARNING_KINDS <= 64, "each warning is a bit of `warned`");
-
-static inline bool was_warned(uint64_t warned, enum warning warning)
-{
-    return (warned & 1ULL << warning) != 0;
-}
-
-/* True the first time: log it now. */
-static inline bool warn_once(uint64_t *warned, enum warning warning)
-{
-    bool is_first = !was_warned(*warned, warning);
-
-    *warned |= 1ULL << warning;
-    return is_first;
-}
-
-/* Some warnings tell of one event of Debezium, and not of a setting or a type. The next such event
- * harms a copy that was repaired meanwhile, so they may come once in each hour. Call it before a
- * batch, with CLOCK_MONOTONIC. */
-void table_def_renew_warnings(struct table_def *def, int64_t now_ms);
 
 /* NULL: the text is no such JSON. */
 struct table_def *table_def_new(const char *json);
 void table_def_free(struct table_def *def); /* accepts NULL */
 void table_def_forget_usual(struct table_def *def);
 
-/* `def` replaces `old`. Copies which warnings were logged and which columns have got a field, for
- * the table and for each column whose type is unchanged. Takes its `warnings`. Either may be
- * NULL. */
+/* `def` replaces `old`. Copies what the job has seen, for the table and for each column whose type
+ * is unchanged. Either may be NULL. */
 void table_def_inherit(struct table_def *def, const struct table_def *old);
 
 /* The table has changed. Release 0.4 has stored another text for the same table: if `old` is such a
@@ -279,6 +235,12 @@ static inline bool table_def_keeps_value(const struct table_def *def)
 
 /* What a column of that name gets, whatever its capitals are. */
 enum column_source column_source_of(const char *name);
+
+/* The name of the kafka_ column for that source. */
+const char *column_source_name(enum column_source source);
+
+/* If the table has that column, it gets that part of the record from now on, and no field. */
+void table_def_take_column(struct table_def *def, enum column_source source);
 
 bool table_key_has(const struct table_key *key, size_t column); /* accepts NULL */
 

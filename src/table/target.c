@@ -8,6 +8,7 @@
 #include "protocol/rows.h"
 #include "table/append.h"
 #include "table/compat.h"
+#include "table/headers.h"
 #include "table/jdbc.h"
 #include "table/soft_delete.h"
 #include "table/stored_mapping.h"
@@ -199,12 +200,12 @@ void targets_unpublish(struct targets *targets)
  * to the parent table's topic. */
 static void targets_warn_of_bases(const struct targets *targets, struct table_def *def)
 {
-    for (size_t i = 0; def != NULL && def->bases != NULL && i < targets->count; i++) {
+    for (size_t i = 0; def != NULL && def->postgres.bases != NULL && i < targets->count; i++) {
         const struct target *base = targets->items[i];
 
-        if (base->def != NULL && table_def_is_part_of(def, base->def) &&
-            warn_once(&def->warned, WARN_OF_BASE)) {
-            log_warning("%s is a part of %s, and the job fills both. If both topics have its rows, "
+        if (base->def != NULL && table_def_is_part_of(def, base->def)) {
+            warning_say(WARN_PARTITION_AND_PARENT, def->subject,
+                        "%s is a part of %s, and the job fills both. If both topics have its rows, "
                         "as after a snapshot of Debezium, they come twice: leave the whole table's "
                         "topic out with input.topics.exclude",
                         def->name, base->def->name);
@@ -217,7 +218,7 @@ static bool targets_rank_child(const struct targets *targets, struct target *chi
 {
     size_t before = child->rank;
 
-    if (child->def == NULL || yyjson_arr_size(child->def->parents) == 0) {
+    if (child->def == NULL || yyjson_arr_size(child->def->postgres.parents) == 0) {
         return false;
     }
     for (size_t i = 0; i < targets->count; i++) {
@@ -261,7 +262,8 @@ bool target_define(struct targets *targets, struct target *target, struct table_
         table_def_free(def);
         return false;
     }
-    if (def != NULL && (target->def == NULL || def->release != target->def->release)) {
+    if (def != NULL &&
+        (target->def == NULL || def->compat.release != target->def->compat.release)) {
         for (size_t i = 0; i < target->topics.count; i++) { /* for keeps_old_forms */
             targets_find_topic(targets, target->topics.items[i])->is_published = false;
         }
@@ -270,6 +272,7 @@ bool target_define(struct targets *targets, struct target *target, struct table_
         jdbc_define(def, &targets->config->table);
         soft_delete_define(def, &targets->config->table);
         append_define(def, &targets->config->table);
+        headers_define(def, &targets->config->table);
     }
     target->warnings.is_created |=
         target->def == NULL && target->needs_ddl && targets->config->table.create_tables;
@@ -280,6 +283,7 @@ bool target_define(struct targets *targets, struct target *target, struct table_
     for (size_t i = 0; i < target->topics.count; i++) {
         field_map_bind(targets_find_topic(targets, target->topics.items[i])->map, def);
     }
+    target->warnings.is_empty_told = false; /* a new column may stay empty, too */
     target->warnings.records = 0;
     target->warnings.left_out_hash = 0;
     targets->needs_ranks = true;
@@ -289,18 +293,19 @@ bool target_define(struct targets *targets, struct target *target, struct table_
 static bool target_check_sharing(const struct targets *targets, struct target *target,
                                  struct err *err)
 {
+    const uint64_t subject = warning_subject(target->name);
     struct err why;
 
     if (target->topics.count < 2 || strchr(targets->config->output_table, '{') == NULL ||
-        target->is_sharing_told) {
+        !warning_is_due(WARN_SHARED_TABLE, subject)) {
         return true;
     }
     if (targets->config->table.match != NULL) { /* a router often joins shards */
-        log_warning(
+        warning_say(
+            WARN_JOINED_TOPICS, subject,
             "output.table.match joins the topics '%s' and '%s' in the same table, %s. If it "
             "has a key, their records with equal keys replace each other",
             target->topics.items[0], target->topics.items[1], target->name);
-        target->is_sharing_told = true;
         return true;
     }
     err_set(&why, ERR_SETTINGS, 0,
@@ -313,8 +318,7 @@ static bool target_check_sharing(const struct targets *targets, struct target *t
         *err = why;
         return false;
     }
-    log_warning("%s", why.text);
-    target->is_sharing_told = true;
+    warning_say(WARN_SHARED_TABLE, subject, "%s", why.text);
     return true;
 }
 
@@ -343,7 +347,8 @@ bool target_check(struct targets *targets, struct target *target, struct err *er
                        "that column of the table %s",
                        def->name);
     }
-    if (!soft_delete_check(def, settings, err) || !append_check_table(def, settings, err)) {
+    if (!soft_delete_check(def, settings, err) || !append_check_table(def, settings, err) ||
+        !headers_check_table(def, settings, err)) {
         return false;
     }
     if (settings->version != NULL &&
@@ -396,18 +401,49 @@ bool target_check_created(struct target *target, struct err *err)
     return true;
 }
 
-void target_warn_of_guesses(const struct target *target)
+/* A number of SQLite would round such a value. */
+static void target_warn_of_decimals(const struct target *target)
 {
+    struct buffer names = {0};
+    char *first = NULL;
+
+    for (size_t i = 0; i < target->ddl.count; i++) {
+        const struct ddl_column *column = &target->ddl.columns[i];
+
+        if ((column->kind == FIELD_DECIMAL || column->kind == FIELD_VARIABLE_DECIMAL) &&
+            !column->is_list && (!column->is_guessed || column->is_key)) {
+            strbuf_list(&names, ", ", "%s", column->name);
+            first = first != NULL ? first : strbuf_quote(column->name, '"');
+        }
+    }
+    if (first != NULL) {
+        warning_say(WARN_DECIMAL_AS_TEXT, 0,
+                    "%s has these numbers as text, to keep all their digits: %s. So 9.50 sorts "
+                    "after 1200.00. To compare them, write: SELECT max(CAST(%s AS NUMERIC)) FROM "
+                    "%s WHERE CAST(%s AS NUMERIC) > 100",
+                    target->name, names.at, first, target->sql_name, first);
+    }
+    buffer_deinit(&names);
+    free(first);
+}
+
+void target_warn_of_new_columns(const struct target *target, const struct dialect *dialect)
+{
+    if (dialect->is_ledger) {
+        target_warn_of_decimals(target);
+    }
     for (size_t i = 0; i < target->ddl.count; i++) {
         if (target->ddl.columns[i].misses_default) {
-            log_warning(
+            warning_say(
+                WARN_MISSED_DEFAULT, 0,
                 "%s: the new column %s is NULL in the older rows, though its field has a default. "
                 "A JDBC sink would give them that value. If they need it, update them yourself",
                 target->name, target->ddl.columns[i].name);
         }
     }
     if (target->ddl.has_lost_types) {
-        log_warning(
+        warning_say(
+            WARN_GUESSED_COLUMNS, 0,
             "%s: Debezium's records have no schema with its types, so those of the new "
             "columns are guessed: times are numbers there. Let the connector write JSON with "
             "schemas or Avro, or create the table with the source's types and set "

@@ -22,7 +22,7 @@ struct target_warnings {
     bool has_batch;          /* a batch with fields has ended since the start */
     bool is_created;         /* by this process */
     bool is_key_judged;
-    bool is_include_told;
+    bool is_empty_told;     /* of columns without a field, under this definition */
     bool has_events;        /* change events were seen: tombstones only repeat deletes */
     int64_t tombstones;     /* skipped since the start */
     int64_t new_tombstones; /* skipped in this run */
@@ -55,7 +55,6 @@ struct target {
         size_t column;
         bool has_shared_batch; /* members may have written rows, which this ledger needn't know */
     } near_miss;
-    bool is_sharing_told;
 };
 
 struct topic_target {
@@ -64,8 +63,9 @@ struct topic_target {
     struct field_map *map; /* NULL = there is no mapping */
     struct drift drift;
     struct repeats repeats;
-    bool is_loaded;    /* these two have what the ledger has, unless they have changed since */
-    bool is_published; /* oncesink_source has the description in `drift`, too */
+    uint64_t first_type; /* for append_warn_of_types */
+    bool is_loaded;      /* these two have what the ledger has, unless they have changed since */
+    bool is_published;   /* oncesink_source has the description in `drift`, too */
 };
 
 struct targets {
@@ -122,8 +122,9 @@ void target_begin_run(struct target *target);
 MUST_CHECK bool target_check_created(struct target *target, struct err *err);
 
 /* After the DDL has run: warns if column types were guessed, because Debezium's records had no
- * schema with their logical types. Also warns of a column that `misses_default`. */
-void target_warn_of_guesses(const struct target *target);
+ * schema with their logical types. Also warns of a column that `misses_default`, and of decimals
+ * that compare as text. */
+void target_warn_of_new_columns(const struct target *target, const struct dialect *dialect);
 
 /* The schema cache to pass to change_read; NULL for a table of release 0.2. */
 struct change_schemas *target_schemas(struct target *target);
@@ -155,8 +156,9 @@ void target_warnings_row(struct target *target, const struct table_settings *set
 void target_warnings_end(struct target *target, const struct batch *batch,
                          const struct records *records);
 
-/* After such a run, too: warns once of each entry of the mapping that has matched no field. That
- * waits for a minute, or for targets_free, if a topic without records may have it. */
+/* After such a run, too: warns if output.table.match fits no topic. Warns once of each entry of the
+ * mapping that has matched no field. That waits for a minute, or for targets_free, if a topic
+ * without records may have it. */
 void targets_warn_of_entries(struct targets *targets);
 
 /* After such a run, too, since the advice depends on the source that the events have told. */

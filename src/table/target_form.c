@@ -124,12 +124,9 @@ bool target_takes_form(struct target *target, const struct table_settings *setti
     if (def == NULL || (keeps_envelope && !is_copy && row_usual_key(def, settings) == NULL)) {
         return true;
     }
-    if (warn_once(&def->warned, WARN_OF_ENVELOPE)) {
-        copy_warning_add(
-            def->warnings, COPY_UNKNOWN_ENVELOPE,
-            "%s: the job doesn't read %s. It takes each envelope for a row, so a delete "
-            "event deletes nothing. %s",
-            def->name, form->name, form->advice);
-    }
+    warning_say(WARN_UNKNOWN_ENVELOPE, def->subject,
+                "%s: the job doesn't read %s. It takes each envelope for a row, so a delete "
+                "event deletes nothing. %s",
+                def->name, form->name, form->advice);
     return true;
 }

@@ -9,6 +9,8 @@
 #include "base/strlist.h"
 #include "base/text.h"
 #include "config/config_mapping.h"
+#include "config/config_match.h"
+#include "table/headers.h"
 #include "table/near_miss.h"
 
 #include <inttypes.h>
@@ -49,15 +51,21 @@ static void warnings_tell_left_out(const struct target *target, const struct ddl
 {
     char *statement = ddl_statement(ddl, target->def, target->def->name, target->def->dialect);
     struct buffer names = {0};
+    char *text;
 
     for (size_t i = 0; i < ddl->count; i++) {
         list_add(&names, ddl->columns[i].name);
     }
-    log_line(target->warnings.has_batch || target->def->is_jdbc ? LOG_WARNING : LOG_INFO,
-             "%s has no column for these %sfields, which are left out: %s. To keep them from now "
-             "on, set output.create.columns = true, or: %s",
-             target->def->name, target->warnings.has_batch ? "new " : "", strbuf_text(&names),
-             statement);
+    text = mem_print("%s has no column for these %sfields, which are left out: %s. To keep them "
+                     "from now on, set output.create.columns = true, or: %s",
+                     target->def->name, target->warnings.has_batch ? "new " : "",
+                     strbuf_text(&names), statement);
+    if (target->warnings.has_batch || target->def->is_jdbc) {
+        warning_say(WARN_NEW_FIELD, 0, "%s", text);
+    } else {
+        log_info("%s", text);
+    }
+    free(text);
     buffer_deinit(&names);
     free(statement);
 }
@@ -90,7 +98,8 @@ static void warnings_tell_impossible(const struct table_def *def, const char *fi
                           : ",",
                    renames->items[i]);
     }
-    log_warning("%s can't have a column for these fields, which are left out: %s. %s%s", def->name,
+    warning_say(WARN_IMPOSSIBLE_COLUMN, 0,
+                "%s can't have a column for these fields, which are left out: %s. %s%s", def->name,
                 fields, def->dialect->column_rules, strbuf_text(&advice));
     buffer_deinit(&advice);
 }
@@ -159,9 +168,9 @@ static void warnings_excluded(const struct table_def *def, const struct change *
     for (size_t i = 0; is_anew && i < def->count; i++) {
         struct column *column = &def->columns[i];
 
-        if (field_map_spares(def, i) && column->generation == GENERATED_NEVER &&
-            warn_once(&column->warned, WARN_OF_DEFAULT)) {
-            log_warning(
+        if (field_map_spares(def, i) && column->generation == GENERATED_NEVER) {
+            warning_say(
+                WARN_RESET_COLUMN, column->subject,
                 "%s: an update %s became a new row, with the default in the excluded column "
                 "%s. Keep values of your own in another table",
                 def->name, row->key == NULL ? "without a key" : "of a key", column->name);
@@ -231,12 +240,14 @@ static void warnings_key(const struct target *target, const struct table_setting
         return;
     }
     if (row->key != NULL && !settings_ask_for_key(settings) && !target->is_compacted) {
-        log_warning("%s keeps only the latest record of each key, since the key's fields became "
+        warning_say(WARN_MERGED_RECORDS, def->subject,
+                    "%s keeps only the latest record of each key, since the key's fields became "
                     "its primary key. If that is meant, set output.table.key = key. For a row for "
                     "each record, fill a new table with another job.name and --append",
                     def->name);
     } else if (row->key == NULL && !value_repeats_key(change)) {
-        log_warning("%s doesn't get the records' keys. To keep all of them, fill a new table with "
+        warning_say(WARN_DROPPED_KEYS, def->subject,
+                    "%s doesn't get the records' keys. To keep all of them, fill a new table with "
                     "another job.name and --append. Or keep them from now on. %sRun: ALTER TABLE "
                     "%s ADD COLUMN kafka_key %s",
                     def->name, def->dialect->is_ledger ? DIALECT_STOP_FIRST : "", def->name,
@@ -252,8 +263,9 @@ static void warnings_false_schema(struct table_def *def, const struct table_sett
 
     if (!table_def_keeps_value(def) &&
         (is_copy || table_def_column(def, "schema", strlen("schema"), 0) == NULL) &&
-        !field_map_excludes(def->map, "schema") && warn_once(&def->warned, WARN_OF_SCHEMA)) {
-        log_warning("%s: a value with only schema and payload counts as Kafka Connect's envelope, "
+        !field_map_excludes(def->map, "schema")) {
+        warning_say(WARN_FALSE_SCHEMA, def->subject,
+                    "%s: a value with only schema and payload counts as Kafka Connect's envelope, "
                     "so its field schema is left out. A column %s keeps it",
                     def->name, is_copy ? "kafka_value" : "schema");
     }
@@ -263,23 +275,23 @@ void target_warnings_row(struct target *target, const struct table_settings *set
                          const struct change *change, const struct row *row, size_t index)
 {
     warnings_excluded(target->def, change, row);
+    headers_warn(target->def, settings, change->record->headers);
     if (change->has_false_schema) {
         warnings_false_schema(target->def, settings);
     }
     if (row->op == ROW_SKIP && !row->is_ignored) {
         target->warnings.new_tombstones++;
     }
-    if (change->has_lost_types && warn_once(&target->def->warned, WARN_OF_FORM)) {
-        copy_warning_add(
-            target->def->warnings, COPY_AMBIGUOUS_VALUE,
-            "%s: as Protobuf, Debezium's records have lost the types of times and of JSON: "
-            "set output.table.types = debezium. And a null comes as 0 or '', unless the "
-            "converter has optional.for.nullables=true",
-            target->def->name);
+    if (change->has_lost_types) {
+        warning_say(WARN_LOST_TYPES, target->def->subject,
+                    "%s: as Protobuf, Debezium's records have lost the types of times and of JSON: "
+                    "set output.table.types = debezium. And a null comes as 0 or '', unless the "
+                    "converter has optional.for.nullables=true",
+                    target->def->name);
     }
-    if (target->def->order == ORDER_SINGLE && change->is_debezium &&
-        warn_once(&target->def->warned, WARN_OF_TRIGGER)) {
-        log_warning("%s has a row trigger or a rule, which may change what Debezium has sent. If "
+    if (target->def->postgres.order == ORDER_SINGLE && change->is_debezium) {
+        warning_say(WARN_TRIGGER, target->def->subject,
+                    "%s has a row trigger or a rule, which may change what Debezium has sent. If "
                     "the source has run it already, disable it in the copy%s; see "
                     "oncesink-debezium(7), Foreign keys and triggers",
                     target->def->name,
@@ -327,6 +339,20 @@ static bool is_for_field(const struct table_def *def, size_t index)
            !change_is_envelope_name(column->name, column->name_size);
 }
 
+/* Protobuf leaves out a field that isn't set. */
+static bool schema_has_field(const struct field_type *type, const struct table_def *def,
+                             const struct column *column)
+{
+    for (size_t i = 0; type != NULL && i < type->count && type->members[i].name != NULL; i++) {
+        const char *name = type->members[i].name;
+
+        if (table_def_field_column(def, name, strlen(name), i) == column) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static const char *empty_advice(const struct change *change, bool has_typo)
 {
     if (has_typo) {
@@ -342,12 +368,14 @@ static const char *empty_advice(const struct change *change, bool has_typo)
 
 /* Warns of columns that no field fills. A column with a default may be meant that way. A field may
  * be optional, so the warning waits for SAMPLE_RECORDS records, unless a schema names all fields, a
- * name looks misspelt, or no column has got a field at all. */
+ * name looks misspelt, or no column has got a field at all. If each field of a log of events gets a
+ * column, an empty one is of another type of event. */
 static void warnings_columns(struct target *target, const struct change *last)
 {
     struct table_def *def = target->def;
     struct buffer empty = {0};
     bool is_certain = target->warnings.records >= SAMPLE_RECORDS || last->row.type != NULL;
+    const bool has_other_events = def->is_appended && target->alter.settings->create_columns;
     bool has_any = false;
     bool has_typo = false;
 
@@ -355,29 +383,32 @@ static void warnings_columns(struct target *target, const struct change *last)
         const struct column *column = &def->columns[i];
         bool is_typo;
 
-        if (!is_for_field(def, i) || column->has_field) {
+        if (!is_for_field(def, i) || column->has_field ||
+            schema_has_field(last->row.type, def, column)) {
             has_any |= is_for_field(def, i);
             continue;
         }
-        if (was_warned(column->warned, WARN_OF_EMPTY)) { /* under the table's old definition */
+        if (!warning_is_due(WARN_EMPTY_COLUMNS, column->subject)) { /* under an old definition */
             continue;
         }
         is_typo = is_misspelt(column, last);
         has_typo |= is_typo;
-        if (is_typo || column->default_expr == NULL) {
+        if (is_typo || (column->default_expr == NULL && !has_other_events)) {
             list_add(&empty, column->name);
         }
     }
-    if (empty.size > 0 && (is_certain || has_typo || !has_any) &&
-        warn_once(&def->warned, WARN_OF_EMPTY)) {
+    if (empty.size > 0 && (is_certain || has_typo || !has_any)) {
         char *fields = target_field_names(last);
 
-        log_warning("output.table: columns of %s stay empty, as no record has fields of these "
+        warning_say(has_typo ? WARN_MISSPELT_COLUMN : WARN_EMPTY_COLUMNS,
+                    warning_subject(def->text),
+                    "output.table: columns of %s stay empty, as no record has fields of these "
                     "names: %s. The records have: %s. %s",
                     target->name, empty.at, fields, empty_advice(last, has_typo));
         free(fields);
+        target->warnings.is_empty_told = true;
         for (size_t i = 0; i < def->count; i++) {
-            (void)warn_once(&def->columns[i].warned, WARN_OF_EMPTY);
+            warning_mute(WARN_EMPTY_COLUMNS, def->columns[i].subject);
         }
     }
     buffer_deinit(&empty);
@@ -415,7 +446,8 @@ static void targets_judge_entry(struct targets *targets, const char *setting, co
     }
     strlist_add(&targets->judged_entries, mem_text(entry));
     if (!is_found) {
-        log_warning("output.table.%s: %s has matched no field so far. An entry is FIELD or "
+        warning_say(WARN_UNUSED_ENTRY, 0,
+                    "output.table.%s: %s has matched no field so far. An entry is FIELD or "
                     "TABLE.FIELD, as the records spell it, and can't name a nested field",
                     setting, entry);
     }
@@ -439,6 +471,29 @@ static void targets_judge_list(struct targets *targets, const char *setting, con
     strlist_deinit(&entries);
 }
 
+static void targets_warn_of_match(const struct targets *targets)
+{
+    const char *match = targets->config->table.match;
+    bool fits = false;
+
+    if (match == NULL || targets->topic_count == 0 || !warning_is_due(WARN_NO_MATCH, 0)) {
+        return;
+    }
+    for (size_t i = 0; !fits && i < targets->topic_count; i++) {
+        char *name = config_match_group(match, targets->topics[i]->topic, 0);
+
+        fits = name != NULL;
+        free(name);
+    }
+    if (fits) {
+        warning_mute(WARN_NO_MATCH, 0);
+    }
+    warning_say(WARN_NO_MATCH, 0,
+                "output.table.match fits no topic, so '%s' fills the table %s. The expression must "
+                "fit a topic's whole name",
+                targets->topics[0]->topic, targets->topics[0]->target->name);
+}
+
 void targets_warn_of_entries(struct targets *targets)
 {
     const int64_t now_ms = clock_monotonic_ms();
@@ -446,6 +501,7 @@ void targets_warn_of_entries(struct targets *targets)
     const struct table_settings *settings = &targets->config->table;
     size_t read_topics = 0;
 
+    targets_warn_of_match(targets);
     for (size_t i = 0; i < targets->topic_count && targets->topics[i]->map != NULL; i++) {
         read_topics += targets->topics[i]->map->has_records ? 1 : 0;
     }
@@ -467,7 +523,8 @@ void targets_warn_of_entries(struct targets *targets)
 static void warn_of_cascade(const struct table_def *child, const struct table_def *parent,
                             bool has_mysql)
 {
-    log_warning("a delete in %s cascades to %s (ON DELETE), and the job fills both. If it reads "
+    warning_say(WARN_CASCADE, child->subject,
+                "a delete in %s cascades to %s (ON DELETE), and the job fills both. If it reads "
                 "a parent's delete late, that hits newer rows of the child. %s; see "
                 "oncesink-debezium(7), Foreign keys and triggers",
                 parent->name, child->name,
@@ -490,8 +547,7 @@ void targets_warn_of_cascades(struct targets *targets)
         struct table_def *child = targets->items[i]->def;
         const struct target *parent = targets->items[i]->cascading_parent;
 
-        if (child != NULL && parent != NULL && parent->def != NULL &&
-            warn_once(&child->warned, WARN_OF_CASCADE)) {
+        if (child != NULL && parent != NULL && parent->def != NULL) {
             warn_of_cascade(child, parent->def, targets->has_mysql);
         }
     }
@@ -518,13 +574,12 @@ static void warnings_tombstones(struct target *target)
     if (warnings->has_events || digits_of(warnings->tombstones) == digits_of(before)) {
         return;
     }
-    if (warn_once(&target->def->warned, WARN_OF_TOMBSTONES)) {
-        copy_warning_add(
-            target->def->warnings, COPY_WRONG_KEY,
-            "%s: %" PRId64 " tombstones are skipped, and their rows stay: a record's key "
-            "doesn't tell its row. To delete rows, give the records the table's whole key, "
-            "and set output.table.key = key",
-            target->def->name, warnings->tombstones);
+    if (warning_is_due(WARN_SKIPPED_TOMBSTONES, target->def->subject)) {
+        warning_say(WARN_SKIPPED_TOMBSTONES, target->def->subject,
+                    "%s: %" PRId64 " tombstones are skipped, and their rows stay: a record's key "
+                    "doesn't tell its row. To delete rows, give the records the table's whole key, "
+                    "and set output.table.key = key",
+                    target->def->name, warnings->tombstones);
     } else {
         log_info("%s: %" PRId64 " tombstones were skipped since the start", target->def->name,
                  warnings->tombstones);
@@ -540,15 +595,15 @@ void target_warnings_end(struct target *target, const struct batch *batch,
     if (warnings->new_tombstones > 0) {
         warnings_tombstones(target);
     }
-    if (warnings->last_record > 0 && !was_warned(target->def->warned, WARN_OF_EMPTY)) {
+    if (warnings->last_record > 0 && !warnings->is_empty_told) {
         change_read(&last, target_schemas(target), batch, records, warnings->last_record - 1);
         warnings_columns(target, &last);
         change_deinit(&last);
     }
-    if (warnings->last_record > 0 && !warnings->is_include_told &&
+    if (warnings->last_record > 0 && warning_is_due(WARN_ONLY_KEY, target->def->subject) &&
         field_map_includes_nothing(target->def->map)) {
-        warnings->is_include_told = true;
-        log_warning("output.table.include names no column of %s, so that table gets only its key. "
+        warning_say(WARN_ONLY_KEY, target->def->subject,
+                    "output.table.include names no column of %s, so that table gets only its key. "
                     "The list holds for all tables: add this one's fields as TABLE.FIELD, or use "
                     "output.table.exclude",
                     target->name);

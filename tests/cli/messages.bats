@@ -19,13 +19,13 @@ setup() {
     log_warning("%s", text);
     log_warning("another one that has no effect");
     log_line(is_bad ? LOG_WARNING : LOG_INFO, "a new line");
-    copy_warning_add(warnings, COPY_ZERO_KEY, "a new loss");
+    warning_say(WARN_ZERO_KEY, subject, "a new loss");
     drift_add_sign(drift, "a new sign", names, effect);
 END
     sed -i 's/the ledger is stale/the ledger is dusty/' src/man/oncesink-troubleshooting.7.md
     run /usr/bin/python3 "$root/tests/cli/messages.py" .
     [ "$status" -eq 1 ]
-    for words in 'a new '{warning,line,loss,sign} 'page: %s' 'has no effect' 'is dusty'; do
+    for words in 'a new '{warning,line,loss,sign} 'page: %s' 'has no effect' 'is dusty' 'WARN_ZERO_KEY has 2'; do
         [[ $output == *"$words"* ]] || { echo "$words: $output"; return 1; }
     done
 }

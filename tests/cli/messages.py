@@ -3,7 +3,7 @@
     messages.py TOP    prints what disagrees, and exits with 1 then
 
 A quote is code in a table's column "message"; `...` in it stands for a value. A new warning needs a
-quote, or an entry in UNLISTED.
+quote, or an entry in UNLISTED. Each row of table/warning.c needs one message, and its quote.
 """
 
 import pathlib
@@ -34,7 +34,7 @@ UNLISTED = {
     ],
     "has its whole fix: what to write in the SQL or the sample": [
         "a string that isn't UTF-8", "Write an ordinary space", "finds nothing", "more than 64 bits",
-        "U+0000", "U+FFFD", "has no such field",
+        "U+0000", "has no such field",
     ],
 }
 
@@ -44,7 +44,6 @@ RELAYED: dict[str, list[str | None]] = {
     "client_events.c": ["security.protocol may have to be", None],  # librdkafka's log
     "config_quotes.c": ["has a blank at an end, or what looks like one, which belongs to the value"],
     "config_renew.c": ["stays as it was"],
-    "copy_warning.c": [None],  # its callers count
     "database.c": ["has a foreign key to"],
     "database_limit.c": ["fails even with one row in each query"],
     "database_shared.c": ["writes the missing rows again"],
@@ -60,9 +59,11 @@ RELAYED: dict[str, list[str | None]] = {
     "slow_fetch_probe.c": [None],  # why a spare consumer is missing
     "takeover_member.c": ["both read the records between"],
     "target.c": ["gives the topics ... the same table"],
+    "target_warnings.c": ["has no column for these"],
     "topic_pause.c": [None],  # the ledger's error
     "topics_inputs.c": ["both read the records between"],
     "topics_definition.c": ["isn't there: the job goes on without it"],
+    "warning.c": [None],  # its callers count
 }
 RELAYS = re.compile(r"(%s|\W|input|waiting)*$|%s: %s; trying again%s|%s.* Signs of drift", re.I)
 
@@ -70,18 +71,17 @@ RELAYS = re.compile(r"(%s|\W|input|waiting)*$|%s: %s; trying again%s|%s.* Signs 
 SHARED = {
     "waiting for it for ... s": 2, "a transaction is open": 3, "is set aside": 2,
     "records ... take each other's place": 2, "may differ from its source now": 2,
-    "became the default of the column": 3, "gets Debezium's placeholder": 2,
+    "a null became the default of the column": 2,
     "a recovery would then stop": 2, "both read the records between": 3,
     "Oncesink carries out no rules": 2, "with a new producer": 3, "the service manager": 3,
     "has no effect": 5, "should be below": 2, "the first batch of this new ledger": 2,
-    "has ..., which belongs to the value": 2, "the table ... is new and empty": 2,
-    "The key counts": 2, "U+0000": 2, "U+FFFD": 2,
+    "has ..., which belongs to the value": 2, "U+0000": 2,
 }
 
 STRING = r'"(?:\\.|[^"\\\n])*"'
 # Each log_line() counts, but for the line that tells of a settled batch.
 CALL = re.compile(
-    r"^ +(?:\w+ = )?(?:log_warning\(|(?!log_set_level)\w+\(LOG_WARNING|copy_warning_add\(|drift_add_sign\("
+    r"^ +(?:\w+ = )?(?:log_warning\(|(?!log_set_level)\w+\(LOG_WARNING|warning_say\(|drift_add_sign\("
     r'|log_line\((?!level,\s+"batch %s settled)'
     rf'|strlist_add\(\s*&[\w>.-]*signs,)((?:{STRING}|[^;"])*);', re.M)
 
@@ -109,6 +109,12 @@ def says(text: str, quote: str) -> bool:
     return re.search(".*".join(map(re.escape, quote.split("..."))), text) is not None
 
 
+def table_of(top: pathlib.Path) -> dict[str, str | None]:
+    """The rows of table/warning.c, each with its name; None: it has no metric."""
+    rows = re.findall(r'\[(WARN_\w+)\] = \{"(.*?)",\s+WARNING_(\w+)_METRIC', (top / "src/table/warning.c").read_text())
+    return {warning: None if metric == "NO" else name for warning, name, metric in rows}
+
+
 def faults(top: pathlib.Path) -> Iterator[str]:
     sources = {file: code_of(file) for folder in ("src", "tools/recover")
                for file in sorted((top / folder).rglob("*.[ch]"))}
@@ -116,7 +122,8 @@ def faults(top: pathlib.Path) -> Iterator[str]:
     quotes = quotes_of(top / "src/man/oncesink-troubleshooting.7.md")
     unlisted = [quote for group in UNLISTED.values() for quote in group]
     relayed = {name: list(words) for name, words in RELAYED.items()}
-    warnings = []
+    table = table_of(top)
+    warnings, raised = [], ["WARN_DRIFT"]  # its signs have rows of their own
 
     for quote in [*quotes, *quotes_of(top / "src/man/oncesink-recover.8.md"),
                   *re.findall(r"The message (?:says|begins with) `(.*?)`",
@@ -134,13 +141,17 @@ def faults(top: pathlib.Path) -> Iterator[str]:
                 continue
             warnings.append(text)
             rows = [row for quote, row in quotes.items() if says(text, quote)]
-            if kind := re.search(r"\bCOPY_(\w+),", arguments):
-                name = kind[1].lower().replace("_", "-")
+            ids = re.findall(r"\bWARN_\w+", arguments)
+            raised += ids
+            for name in filter(None, map(table.get, ids)):
                 if not any(f"| `{name}` |" in row for row in rows):
                     yield f"{file.name}: not in the row of {name}: {text}"
-            elif not rows and not any(says(text, quote) for quote in unlisted):
+            if not rows and (ids or not any(says(text, quote) for quote in unlisted)):
                 yield f"{file.name}: not on the page: {text}"
+            elif not ids and file.parent.name == "table" and file.name != "drift.c":
+                yield f"{file.name}: not in the table of warnings: {text}"
 
+    yield from (f"{warning} has {raised.count(warning)} messages" for warning in table if raised.count(warning) != 1)
     yield from (f"RELAYED has too much for {name}" for name, left in relayed.items() if left)
     for quote in dict.fromkeys([*quotes, *unlisted, *SHARED]):
         count = sum(says(text, quote) for text in warnings)

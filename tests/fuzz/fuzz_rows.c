@@ -233,6 +233,7 @@ static bool job_run_batch(struct fuzzed_job *job, struct records *records, struc
     } while (!ok && job_mend(job, &run, err));
     if (ok) {
         output_table_committed(job->pipeline->table);
+        warnings_reset();
         job_check_run(job, &run);
     }
     batch_run_drop_asides(&run);

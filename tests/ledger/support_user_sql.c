@@ -132,7 +132,8 @@ static bool run_batch(struct ledger *ledger, struct pipeline *pipeline, struct b
         must(ledger_begin(ledger, &err));
         ok = pipeline_process(pipeline, run, &err) &&
              (targets == NULL ||
-              output_table_store(pipeline->table, run->batch->number, run->time_ms, &err));
+              output_table_store(pipeline->table, run->batch->number, run->time_ms, &err)) &&
+             ledger_warnings(ledger, run->batch->number, run->time_ms, &err);
         ok = ledger_finish(ledger, ok, &err);
     } while (!ok && output_table_needs_ddl(pipeline->table) &&
              output_table_run_ddl(pipeline->table, 0, &err));
@@ -140,6 +141,7 @@ static bool run_batch(struct ledger *ledger, struct pipeline *pipeline, struct b
         say(answer, "%s", err.text);
         return false;
     }
+    warnings_committed();
     tell_run(run, answer);
     for (size_t i = 0; targets != NULL && i < targets->count; i++) {
         target_warnings_end(targets->items[i], run->batch, run->records);
@@ -252,6 +254,7 @@ const char *run_table_job(struct ledger *ledger, const struct table_job *job,
     struct config config;
     struct user_sql_text source = table_job_source(job, &config);
 
+    warnings_reset();
     return run_all(ledger, &config, &source, job, inputs, count, SQL_TIME_MS);
 }
 

@@ -159,13 +159,16 @@ static void a_time_gains_the_digits_of_a_value_unless_it_is_a_key(void **state)
 
 static void a_column_with_a_default_loses_not_null_only_after_its_field(void **state)
 {
+    const struct pending_warning *pending;
+
     (void)state;
+    warnings_reset();
     table_with("integer", "");
     def->columns[1].is_required = true;
     def->columns[1].default_expr = "7";
     assert_asks("", .fields = V("int32", ""), .row = "{'v':null}", .time_ms = 1);
-    assert_int_equal(def->warnings->count, 1);
-    assert_non_null(strstr(def->warnings->items[0].text, "DROP NOT NULL"));
+    assert_int_equal(warnings_pending(&pending), 1);
+    assert_non_null(strstr(pending[0].text, "DROP NOT NULL"));
     assert_asks("", .fields = V("int32", ",'optional':false"), .row = "{'v':1}", .time_ms = 2);
     assert_asks("", .fields = V("int32", ""), .row = "{'v':1}", .time_ms = 3);
     assert_asks("ALTER TABLE t ALTER \"v\" DROP NOT NULL;", .fields = V("int16", ""),

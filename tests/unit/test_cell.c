@@ -26,7 +26,8 @@ static bool warns_of_cut(struct field_type type, const char *column_type)
 
     assert_null(cell_fill(&cell, &rules, &def->columns[0], false,
                           (struct field){.json = yyjson_doc_get_root(doc), .type = &type}));
-    has_warned = was_warned(def->columns[0].warned, WARN_OF_CUT);
+    has_warned = !warning_is_due(WARN_CUT_VALUES, def->columns[0].subject);
+    warnings_reset();
     buffer_deinit(&cell.room);
     yyjson_doc_free(doc);
     table_def_free(def);

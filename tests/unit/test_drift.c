@@ -181,22 +181,6 @@ static void another_connector_or_a_snapshot_is_no_renamed_database(void **state)
     assert_signs(SECOND, IN_DB("b", 2, ",'snapshot':'true'"));
 }
 
-static void a_warning_of_an_event_comes_again_after_an_hour(void **state)
-{
-    struct table_def *def = table_def_new("{\"name\":\"t\"}");
-
-    (void)state;
-    table_def_renew_warnings(def, 5);
-    assert_true(warn_once(&def->warned, WARN_OF_REPEAT));
-    assert_true(warn_once(&def->warned, WARN_OF_ENVELOPE));
-    table_def_renew_warnings(def, 3600004);
-    assert_false(warn_once(&def->warned, WARN_OF_REPEAT));
-    table_def_renew_warnings(def, 3600005);
-    assert_true(warn_once(&def->warned, WARN_OF_REPEAT));
-    assert_false(warn_once(&def->warned, WARN_OF_ENVELOPE));
-    table_def_free(def);
-}
-
 static struct source_table source_of(const char *text)
 {
     char *json = field_case_json(text);
@@ -246,7 +230,6 @@ int main(void)
         cmocka_unit_test_teardown(a_renamed_database_is_followed_until_its_old_name_comes_back,
                                   teardown),
         cmocka_unit_test_teardown(another_connector_or_a_snapshot_is_no_renamed_database, teardown),
-        cmocka_unit_test(a_warning_of_an_event_comes_again_after_an_hour),
         cmocka_unit_test_teardown(masked_and_truncated_fields_are_noted, teardown),
         cmocka_unit_test_teardown(a_merge_has_the_later_fields_and_the_later_snapshot, teardown),
     };

@@ -92,7 +92,10 @@ static int retry_run(struct retry retry)
     assert_false(later.is_due);
     assert_int_equal(later_events_count_outdated(&later), row.op == ROW_SKIP);
     assert_int_equal(row.spares_marked, retry.is_replaced);
-    assert_int_equal(was_warned(def->warned, WARN_OF_RETRY), retry.is_replaced);
+    assert_int_equal(!warning_is_due(WARN_EXPIRED_RETRY, def->subject) ||
+                         !warning_is_due(WARN_MARKED_ROW_STAYS, def->subject),
+                     retry.is_replaced);
+    warnings_reset();
     later_events_deinit(&later);
     table_def_free(def);
     return row.fault[0] != '\0' ? REFUSED : (int)row.op;

@@ -89,6 +89,7 @@ static void each_file_gets_the_verdict_of_its_row(void **state)
         {{LOCAL_SOUND, UUID, 6, {OTHER, 8}, "t", 7, 4}, HEAD_CONFLICT},
         {{LOCAL_SOUND, UUID, 5, {OTHER, 8}, "t", 7, 4}, HEAD_RESTORE},
         {{LOCAL_SOUND, UUID, 9, {OTHER, 31}, "u", 30, 9}, HEAD_CONFLICT},
+        {{LOCAL_SOUND, UUID, 5, {OTHER, 31}, "u", 30, 5}, HEAD_CONFLICT},
         {{LOCAL_SOUND, UUID, 2, {"", 0}, "", 0, 0}, HEAD_RESTORE},
         /* Another ledger. */
         {{LOCAL_SOUND, OTHER, 0, {"", 0}, "", 0, 0}, HEAD_RESTORE},

@@ -41,6 +41,7 @@ enum {
 struct command_line_usage {
     const char *doc; /* for --help; the text behind \v comes after the options */
     unsigned takes;
+    bool is_for_backup; /* people call it for a file that they have put back */
 };
 
 /* An offset of an input partition. */

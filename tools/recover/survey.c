@@ -39,13 +39,39 @@ static bool survey_open(struct survey *survey, struct err *err)
     return true;
 }
 
-/* K11, the recovery tool. A change of the file alone would be undone by the next machine. */
-static bool survey_find_ledger(struct survey *survey, unsigned takes, struct err *err)
+/* A start would move the backup away, and go on with what the person wants to undo. */
+static bool survey_check_backup(struct config *config, struct err *err)
 {
+    char *away;
+
+    if (!ledger_topic_read_copy(config, &(struct ledger_topic_look){0}, err)) {
+        return false;
+    }
+    if (config->ledger_copy_of == NULL) {
+        return true;
+    }
+    away = ledger_file_advise_away(config->ledger_copy_of);
+    err_set(err, ERR_DECISION, 0,
+            "%s is older than the ledger in ledger.topic '%s'. To go back to this file, name a "
+            "topic that isn't there yet. To go on with the topic, move the file away: %s",
+            config->ledger_copy_of, config->ledger_topic, away);
+    free(away);
+    return false;
+}
+
+/* K11, the recovery tool. A change of the file alone would be undone by the next machine. */
+static bool survey_find_ledger(struct survey *survey, const struct command_line_usage *usage,
+                               struct err *err)
+{
+    const unsigned takes = usage->takes;
     bool ok;
 
     if (survey->config->ledger_topic == NULL || (takes & TAKES_TABLES) != 0) {
         return true; /* compare and repair have no ledger */
+    }
+    if (usage->is_for_backup && access(survey->config->ledger_path, F_OK) == 0 &&
+        !survey_check_backup(survey->config, err)) {
+        return false;
     }
     if (!survey->line.yes || (takes & TAKES_GROUP) != 0) {
         return ledger_topic_read_copy(survey->config, &(struct ledger_topic_look){0}, err);
@@ -92,7 +118,7 @@ int survey_run(int argc, char **argv, const struct command_line_usage *usage,
     bool ok;
 
     command_line_parse(argc, argv, usage, &survey.line);
-    ok = survey_open(&survey, &err) && survey_find_ledger(&survey, usage->takes, &err) &&
+    ok = survey_open(&survey, &err) && survey_find_ledger(&survey, usage, &err) &&
          command(&survey, &err);
     if (ok && !survey.is_told) {
         answer_print(&survey.answer, &survey.line, survey.config, survey.nothing);

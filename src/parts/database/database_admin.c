@@ -345,7 +345,7 @@ bool database_admin_find_ahead(struct database_admin *admin, const struct target
     strbuf_add(&tables, "[");
     for (size_t i = 0; i < target->topics.count; i++) {
         strbuf_add(&tables, "%s{\"topic\":\"%s\",\"oid\":%" PRId64 "}", i == 0 ? "" : ",",
-                   target->topics.items[i], target->def->id);
+                   target->topics.items[i], target->def->postgres.id);
     }
     strbuf_add(&tables, "]");
     ok = postgres_job_find_ahead(admin->postgres, admin->config, tables.at, next, warning_out, err);

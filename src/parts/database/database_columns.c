@@ -2,6 +2,7 @@
 
 #include "base/log.h"
 #include "table/target.h"
+#include "table/warning.h"
 
 /* ---- the tables as they are ---- */
 
@@ -11,9 +12,10 @@ static void columns_warn_of_policies(struct table_def *def, bool marks)
     bool is_soft = marks || def->parts[FROM_DELETED] != NULL;
 
     /* A delete must see its row. A soft delete is an update. */
-    if (def->limited != NULL && strpbrk(def->limited, is_soft ? "rw" : "rd") != NULL &&
-        warn_once(&def->warned, WARN_OF_POLICY)) {
-        log_warning("%s has row security, and its policies don't let the job's role see and %s "
+    if (def->postgres.limited != NULL &&
+        strpbrk(def->postgres.limited, is_soft ? "rw" : "rd") != NULL) {
+        warning_say(WARN_ROW_SECURITY, def->subject,
+                    "%s has row security, and its policies don't let the job's role see and %s "
                     "every row. A delete of such a row does nothing, without an error. If records "
                     "may delete any row, give the role policies with USING (true)",
                     def->name, is_soft ? "update" : "delete");
@@ -31,7 +33,8 @@ static bool columns_define_target(const struct database_columns *columns, struct
     if (def != NULL && (settings->key == TABLE_KEY_KEY || row_usual_key(def, settings) != NULL)) {
         columns_warn_of_policies(def, settings->deletes == TABLE_DELETES_MARK);
     }
-    if (def != NULL && target->def != NULL && target->def->id != 0 && def->id != target->def->id) {
+    if (def != NULL && target->def != NULL && target->def->postgres.id != 0 &&
+        def->postgres.id != target->def->postgres.id) {
         log_notice("the table %s was restored or recreated: the job goes on with it", def->name);
     }
     if (def != NULL && target->def != NULL && !target->needs_ddl &&
@@ -40,7 +43,8 @@ static bool columns_define_target(const struct database_columns *columns, struct
                    def->name);
     }
     if (def == NULL && target->def != NULL && settings->create_tables) {
-        log_warning("the table %s is gone. Its next record creates it again, without the rows that "
+        warning_say(WARN_TABLE_GONE, 0,
+                    "the table %s is gone. Its next record creates it again, without the rows that "
                     "it had",
                     target->name);
     }
@@ -48,7 +52,7 @@ static bool columns_define_target(const struct database_columns *columns, struct
                              err)) {
         return false;
     }
-    if (columns->is_shared && target->def != NULL && target->def->release != RELEASE_NONE) {
+    if (columns->is_shared && target->def != NULL && target->def->compat.release != RELEASE_NONE) {
         return err_set(
             err, ERR_SETTINGS, 0,
             "group.share = true can't go with the table %s: it is filled by the rules of "

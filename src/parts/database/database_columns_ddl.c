@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "postgres/postgres_job.h"
 #include "table/near_miss.h"
+#include "table/warning.h"
 
 #include <assert.h>
 
@@ -102,7 +103,7 @@ static bool columns_warn_of_near_tables(struct postgres *postgres, const struct 
         postgres_run(postgres,
                      mem_print("SELECT a.relname, b.relname FROM pg_class a JOIN pg_class b USING "
                                "(relnamespace) WHERE a.oid = %lld AND b.relkind IN ('r', 'p')",
-                               (long long)target->def->id),
+                               (long long)target->def->postgres.id),
                      err);
 
     for (int row = 0; ok && row < postgres_row_count(postgres); row++) {
@@ -141,9 +142,10 @@ static bool columns_create_for(const struct database_columns *columns, struct ta
          postgres_run(columns->postgres, mem_text("COMMIT"), err);
     if (ok) {
         log_notice("%s: %s", setting, statement);
-        target_warn_of_guesses(target);
+        target_warn_of_new_columns(target, &DIALECT_POSTGRES);
         if (is_new && target->has_upsert) {
-            log_warning(
+            warning_say(
+                WARN_LATE_TABLE, 0,
                 "the table %s is new and empty; the records that the job has already read won't "
                 "come into it. If some belong there, fill a new table with another job.name",
                 target->name);

@@ -7,6 +7,7 @@
 #include "base/strbuf.h"
 #include "parts/database/second_writer.h"
 #include "table/row.h"
+#include "table/warning.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -22,7 +23,7 @@ static const struct table_def *database_target_def(struct database *database,
 static void table_list_add(struct buffer *list, const char *topic, const struct table_def *def)
 {
     if (def != NULL) {
-        strbuf_list(list, ",", "{\"topic\":\"%s\",\"oid\":%" PRId64 "}", topic, def->id);
+        strbuf_list(list, ",", "{\"topic\":\"%s\",\"oid\":%" PRId64 "}", topic, def->postgres.id);
     }
 }
 
@@ -154,7 +155,7 @@ static bool database_warn_of_job_ahead(struct database *database, struct err *er
          postgres_job_find_ahead(database->postgres, job->runtime.config, tables, &next, &warning,
                                  err);
     if (warning != NULL) {
-        log_warning("rows may be written twice: %s", warning);
+        warning_say(WARN_WRITTEN_TWICE, 0, "rows may be written twice: %s", warning);
     }
     database->has_seen_jobs = ok && next.count > 0; /* a member begins without partitions */
     free(warning);

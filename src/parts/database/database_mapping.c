@@ -32,7 +32,7 @@ static bool columns_describe(void *arg, const char *name, struct table_def **def
     }
     *def_out = def == NULL ? NULL : table_def_new(def->text);
     if (*def_out != NULL && is_of_0_3) {
-        (*def_out)->release = RELEASE_0_3;
+        (*def_out)->compat.release = RELEASE_0_3;
     }
     return true;
 }

@@ -18,7 +18,6 @@ enum { COPIES_MAX = 4 }; /* a table that has less than this share of the rows is
 
 /* The tables of the outbox that have rows. */
 struct batch_tables {
-    struct job *job;
     struct postgres_rows *items;
     size_t count;
     bool *left_out; /* for each row of the batch */
@@ -54,8 +53,8 @@ static bool batch_tables_init(struct batch_tables *tables, struct database *data
     size_t first = 0;
     bool ok;
 
-    *tables = (struct batch_tables){.job = database->job,
-                                    .items = mem_array(rows->table_count, sizeof(*tables->items)),
+    warnings_renew(clock_monotonic_ms());
+    *tables = (struct batch_tables){.items = mem_array(rows->table_count, sizeof(*tables->items)),
                                     .left_out = mem_array(count, sizeof(*tables->left_out))};
     for (size_t i = 0; i < rows->table_count; i++) {
         const struct rows_table *table = &rows->tables[i];
@@ -82,11 +81,10 @@ static bool batch_tables_init(struct batch_tables *tables, struct database *data
     for (size_t i = 0; ok && i < tables->count; i++) {
         tables->items[i].def = postgres_tables_peek(&database->tables, names[i]);
         if (tables->items[i].def != NULL) {
-            table_def_renew_warnings(tables->items[i].def, clock_monotonic_ms());
-            ok =
-                !table_gets_emptied(&tables->items[i]) ||
-                postgres_job_find_other(database->postgres, database->job->runtime.config,
-                                        tables->items[i].def->id, &tables->items[i].other_job, err);
+            ok = !table_gets_emptied(&tables->items[i]) ||
+                 postgres_job_find_other(database->postgres, database->job->runtime.config,
+                                         tables->items[i].def->postgres.id,
+                                         &tables->items[i].other_job, err);
         }
     }
     for (size_t i = 0; ok && replaces_nul && i < rows->table_count; i++) {
@@ -100,44 +98,6 @@ static bool batch_tables_init(struct batch_tables *tables, struct database *data
     }
     free((void *)names);
     return ok;
-}
-
-static bool batch_tables_store_warnings(void *arg, struct err *err)
-{
-    const struct batch_tables *tables = arg;
-    struct job *job = tables->job;
-    bool ok = true;
-
-    for (size_t i = 0; ok && i < tables->count; i++) {
-        const struct table_def *def = tables->items[i].def;
-
-        ok = def == NULL ||
-             ledger_copy_warnings(job->runtime.ledger, def->warnings, job->active.plan.number,
-                                  clock_wall_ms(&job->runtime.clock), err);
-    }
-    return ok;
-}
-
-/* Some warnings come only when the rows are written. The ledger gets them before PostgreSQL
- * commits: after that, a new process wouldn't write these rows again. */
-static bool batch_tables_commit_warnings(struct batch_tables *tables, struct err *err)
-{
-    bool is_stored = false;
-
-    for (size_t i = 0; i < tables->count; i++) {
-        const struct table_def *def = tables->items[i].def;
-
-        if (def == NULL || def->warnings->count == 0) {
-            continue;
-        }
-        if (!is_stored &&
-            !runtime_transaction(&tables->job->runtime, batch_tables_store_warnings, tables, err)) {
-            return false;
-        }
-        is_stored = true;
-        copy_warnings_deinit(def->warnings);
-    }
-    return true;
 }
 
 /* A retry must not stop the job for good. So its rows are refused again if their table is gone, or
@@ -210,7 +170,10 @@ static bool database_write_tables(struct database *database, struct database_ref
         refused->first = (size_t)(tables.items[at].left_out - tables.left_out);
         ok = database_write_table(database, &tables.items[at++], refused, err);
     }
-    ok = ok && batch_tables_commit_warnings(&tables, err);
+    /* Some warnings come only when the rows are written. The ledger gets them before PostgreSQL
+     * commits: after that, a new process wouldn't write these rows again. */
+    ok = ok &&
+         runtime_commit_warnings(&database->job->runtime, database->job->active.plan.number, err);
     for (size_t i = 0; i < tables.count; i++) {
         free(tables.items[i].other_job);
     }

@@ -83,6 +83,11 @@ void ledger_topic_explain(struct ledger_topic *it, struct err *err)
     it->patience = (struct patience){.timeout_ms = SHORT_PATIENCE_MS};
     if (topic_read_tail(it, 0, &tail, &log, &found) && !topic_check_writer(it, &tail, &found)) {
         *err = found;
+    } else if (it->replica.acknowledged == 0) {
+        log_warning(
+            "ledger.topic '%s' has no ledger yet. If the job has run before, don't recover this "
+            "ledger at once: check the topic's name, and start the machine that ran the job last",
+            it->name);
     }
     it->patience = patience;
 }

@@ -46,7 +46,7 @@ MUST_CHECK bool ledger_topic_follow(struct ledger_topic *it, struct ledger *ledg
 MUST_CHECK bool ledger_topic_step(struct ledger_topic *it, struct ledger *ledger, struct err *err);
 
 /* `err` ends the job, and may come from the work of a process that has replaced this one. Then
- * `err` says that instead. */
+ * `err` says that instead. Or warns that a better ledger may be elsewhere. */
 void ledger_topic_explain(struct ledger_topic *it, struct err *err);
 
 /* Ends a sync that is under way. Accepts NULL. */

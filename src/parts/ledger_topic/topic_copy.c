@@ -99,7 +99,7 @@ bool ledger_topic_read_copy(struct config *config, struct ledger_topic_look *loo
                               .patience.timeout_ms = file_serves ? SHORT_PATIENCE_MS : PATIENCE_MS};
     struct ledger_image tail = {0}; /* a topic that isn't there has no head */
     struct offset_span log = {0};
-    struct local_ledger local;
+    struct local_ledger local = {0};
     bool restores = false;
     bool ok;
 
@@ -118,6 +118,9 @@ bool ledger_topic_read_copy(struct config *config, struct ledger_topic_look *loo
         look_out->info.topic = NULL;
     }
     topic_disconnect(&it);
+    if (ok && file_serves && tail.head.timeline.id[0] == '\0' && local.topic[0] != '\0') {
+        ok = err_set(err, ERR_DECISION, 0, "ledger.topic '%s' has none", it.name);
+    }
     file_serves &= !restores; /* it is known to be outdated */
     if (!ok && file_serves) {
         fprintf(stderr, "warning: this reads %s, which may not be the job's newest ledger: %s\n",

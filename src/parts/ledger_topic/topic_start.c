@@ -29,7 +29,7 @@ static bool start_refuse_conflict(const struct ledger_topic *it, const char *pat
     char *away = ledger_file_advise_away(path);
 
     err_set(err, ERR_DECISION, 0,
-            "ledger %s (%.12s, batch %" PRId64 ") has batches that ledger.topic '%s' (%.12s, batch "
+            "ledger %s (%.12s, batch %" PRId64 ") has commits that ledger.topic '%s' (%.12s, batch "
             "%" PRId64 ") lacks, and doesn't continue it. To go on with the file, name a topic "
             "that isn't there yet. To go on with the topic, move the file away: %s",
             path, local->uuid, local->batch, it->name, head->uuid, head->batch, away);

@@ -47,6 +47,7 @@ struct pattern_search {
     struct config *config;
     rd_kafka_t *admin;
     const struct patience *patience;
+    struct ledger *ledger;       /* NULL = there is none */
     struct ledger_inputs inputs; /* the ledger's; none without one */
     struct strlist sent_to;      /* sorted: the ledger's outputs, whatever the settings say now */
     struct strlist outputs;      /* sorted: those of today's inputs, by the settings */
@@ -146,8 +147,18 @@ static const char ALSO_OUTPUT[] =
 static bool search_judge_name(struct pattern_search *search, const char *topic, struct err *err)
 {
     const struct config *config = search->config;
+    char *was_ledger_topic = NULL;
 
     if (config_inputs_names(config, topic)) {
+        return true;
+    }
+    if (search->ledger != NULL && !config_inputs_lists(config, topic) &&
+        !ledger_state_find(search->ledger, STATE_LEDGER_TOPIC, topic, &was_ledger_topic, err)) {
+        return false;
+    }
+    if (was_ledger_topic != NULL) {
+        search_skip(search, topic, "it was the job's ledger.topic");
+        free(was_ledger_topic);
         return true;
     }
     if (patterns_list_has(&search->sent_to, topic)) {
@@ -300,7 +311,8 @@ static bool patterns_search(struct config *config, rd_kafka_t *admin, struct led
                             const struct patience *patience, struct strlist *found_out,
                             struct err *err)
 {
-    struct pattern_search search = {.config = config, .admin = admin, .patience = patience};
+    struct pattern_search search = {
+        .config = config, .admin = admin, .patience = patience, .ledger = ledger};
     enum topic_writer *writers;
     struct strlist there;
     struct strlist chosen;

@@ -10,6 +10,7 @@
 #include "formats/json_writer.h"
 #include "formats/number.h"
 #include "formats/proto.h"
+#include "table/warning.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -23,18 +24,26 @@ struct message_type {
     struct message_type *next;
 };
 
+/* Of an Avro schema that is a union. It is filled when the first record has it. */
+struct branch_type {
+    struct field_type any, own;
+};
+
 struct schema {
     enum schema_kind kind;
     struct avro *avro;
     struct proto *proto;
     struct json_schema *json;
+    const char *title;                   /* of `json`; NULL = none */
     const struct proto_message *message; /* which the settings name; NULL = none */
     bool has_text;                       /* a record may be one text */
     bool has_no_length;     /* Avro: a record is bytes, without their number before them */
     bool is_warned;         /* of a keyword that isn't checked */
+    bool is_judged;         /* by schema_warn_of_unions */
     bool has_replaced;      /* bytes that aren't UTF-8, and the log has said so */
     struct field_type type; /* of its records, but for Protobuf: */
     struct message_type *message_types;
+    struct branch_type *branch_types; /* NULL = `type` tells all */
 };
 
 /* ---- compiling ---- */
@@ -47,6 +56,10 @@ static bool compile(struct schema *schema, const struct schema_file *files, size
         schema->avro = avro_new(files, count, err);
         if (schema->avro != NULL) {
             avro_fields(schema->avro, &schema->type);
+            if (schema->type.kind == FIELD_ANY) {
+                schema->branch_types =
+                    mem_array(avro_branch_count(schema->avro), sizeof(*schema->branch_types));
+            }
             schema->has_text = avro_has_text(schema->avro);
             /* Confluent's serializers leave the length of a bare `bytes` out. A schema without
              * `message` is a registry's. */
@@ -64,6 +77,7 @@ static bool compile(struct schema *schema, const struct schema_file *files, size
     case SCHEMA_JSON:
         schema->json = json_schema_new(files, count);
         json_schema_fields(schema->json, &schema->type);
+        schema->title = json_schema_name(schema->json);
         schema->has_text = schema->type.kind == FIELD_TEXT;
         break;
     case SCHEMA_NUMBER:
@@ -103,6 +117,10 @@ void schema_free(struct schema *schema)
         field_type_deinit(&known->type);
         free(known);
     }
+    for (size_t i = 0; schema->branch_types != NULL && i < avro_branch_count(schema->avro); i++) {
+        field_type_deinit(&schema->branch_types[i].own);
+    }
+    free(schema->branch_types);
     field_type_deinit(&schema->type);
     avro_free(schema->avro);
     json_schema_free(schema->json);
@@ -152,11 +170,25 @@ static struct avro_choice message_choice(const char *name)
     return (struct avro_choice){.type = hash_bytes(name, strlen(name))};
 }
 
+/* Bytes that fit only by chance may have any numbers, so a message gets only so many warnings. */
+static void warn_of_unknown(struct proto_unknown unknown)
+{
+    enum { WARNINGS_MAX = 64 };
+    const char *name = proto_name(unknown.message);
+
+    warning_say(
+        WARN_UNKNOWN_FIELD, warning_subject(name) + unknown.number % WARNINGS_MAX,
+        "a record has the field number %u, which the job's schema of %s lacks. Tables and SQL "
+        "don't get its value. To keep it from now on, give the job the producer's schema",
+        (unsigned)unknown.number, name);
+}
+
 static bool decode_proto(struct schema *schema, struct bytes data, const struct bytes *index,
                          struct avro_choices *choices, struct buffer *room,
-                         const struct field_type **type_out, struct err *err)
+                         struct translated *made_out, struct err *err)
 {
     const struct proto_message *message = schema->message;
+    struct proto_unknown unknown;
     const uint8_t *at = (const uint8_t *)data.at;
     size_t size = (size_t)data.size;
 
@@ -174,8 +206,15 @@ static bool decode_proto(struct schema *schema, struct bytes data, const struct 
     if (choices != NULL) {
         avro_choices_add(choices, message_choice(proto_name(message)));
     }
-    *type_out = schema_message_type(schema, message);
-    return proto_decode(message, at, size, room, err);
+    if (!proto_decode(message, at, size, room, &unknown, err)) {
+        return false;
+    }
+    if (unknown.message != NULL) {
+        warn_of_unknown(unknown);
+    }
+    made_out->type = schema_message_type(schema, message);
+    made_out->schema_name = proto_name(message);
+    return true;
 }
 
 static bool decode_avro(const struct schema *schema, struct bytes data,
@@ -192,6 +231,25 @@ static bool decode_avro(const struct schema *schema, struct bytes data,
     ok = avro_decode(schema->avro, datum.at, datum.size, choices, room, err);
     buffer_deinit(&datum);
     return ok;
+}
+
+static void schema_name_branch(struct schema *schema, struct bytes data, struct translated *made)
+{
+    const size_t index = avro_branch_of(schema->avro, data.at, (size_t)data.size);
+
+    if (index == avro_branch_count(schema->avro)) {
+        return;
+    }
+    made->schema_name = avro_branch_name(schema->avro, index);
+    if (schema->branch_types != NULL) {
+        struct branch_type *branch = &schema->branch_types[index];
+
+        if (branch->any.branch == NULL) {
+            avro_branch_fields(schema->avro, index, &branch->own);
+            branch->any.branch = &branch->own;
+        }
+        made->type = &branch->any;
+    }
 }
 
 static bool bytes_have_replacement(struct bytes bytes)
@@ -212,12 +270,14 @@ bool schema_decode(struct schema *schema, struct bytes data, const struct bytes 
     switch (schema->kind) {
     case SCHEMA_JSON:
         ok = data.size > 0 || err_set(err, ERR_CONTENT, 0, "has no data");
+        made_out->schema_name = schema->title;
         break;
     case SCHEMA_AVRO:
         ok = decode_avro(schema, data, choices, room, err);
+        schema_name_branch(schema, data, made_out);
         break;
     case SCHEMA_PROTOBUF:
-        ok = decode_proto(schema, data, index, choices, room, &made_out->type, err);
+        ok = decode_proto(schema, data, index, choices, room, made_out, err);
         break;
     case SCHEMA_NUMBER:
         ok = number_decode(schema->type.kind, data.at, (size_t)data.size, room, err);
@@ -231,7 +291,8 @@ bool schema_decode(struct schema *schema, struct bytes data, const struct bytes 
         if (!schema->has_replaced && bytes_have_replacement(*text) &&
             !bytes_have_replacement(data)) {
             schema->has_replaced = true;
-            log_warning("a record has a string with bytes that aren't UTF-8, which become U+FFFD. "
+            warning_say(WARN_INVALID_UTF8, 0,
+                        "a record has a string with bytes that aren't UTF-8, which become U+FFFD. "
                         "To keep them, give that field the type bytes in the schema");
         }
     }
@@ -245,6 +306,23 @@ bool schema_decode(struct schema *schema, struct bytes data, const struct bytes 
     return unquote(made_out, room->size > 0 ? room->at : buffer_room(room, (size_t)data.size), err);
 }
 
+static void warn_of_branches(const char *a, const char *b)
+{
+    warning_say(WARN_UNKNOWN_BRANCH, hash_join(warning_subject(a), warning_subject(b)),
+                "a field's union has the branches %s and %s, which can give equal values in a "
+                "table. Only a union that is the whole value names its branch in kafka_schema. To "
+                "tell them apart, let the producer add a field with the type",
+                a, b);
+}
+
+void schema_warn_of_unions(struct schema *schema)
+{
+    if (schema->kind == SCHEMA_AVRO && !schema->is_judged) {
+        schema->is_judged = true;
+        avro_find_alike_branches(schema->avro, warn_of_branches);
+    }
+}
+
 struct translated schema_describe(struct schema *schema, struct bytes text)
 {
     struct translated made = {.text = text, .type = &schema->type};
@@ -252,6 +330,9 @@ struct translated schema_describe(struct schema *schema, struct bytes text)
     if (schema->kind == SCHEMA_PROTOBUF) {
         assert(schema->message != NULL);
         made.type = schema_message_type(schema, schema->message);
+        made.schema_name = proto_name(schema->message);
+    } else if (schema->kind == SCHEMA_AVRO) {
+        schema_name_branch(schema, (struct bytes){.at = ""}, &made); /* unless it is a union */
     }
     if (made.type->kind == FIELD_TEXT || made.type->kind == FIELD_BYTES) {
         made.is_unquoted = true;

@@ -32,6 +32,9 @@ MUST_CHECK bool schema_decode(struct schema *schema, struct bytes data, const st
                               struct avro_choices *choices, struct buffer *room,
                               struct translated *made_out, struct err *err);
 
+/* For a schema whose values go to a table: warns if a row may not tell a union's branch. */
+void schema_warn_of_unions(struct schema *schema);
+
 /* `text` is decoded already: gives it the type that schema_decode would. With Protobuf, the
  * settings must have named the message. */
 struct translated schema_describe(struct schema *schema, struct bytes text);

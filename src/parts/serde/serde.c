@@ -36,6 +36,7 @@ struct subject {
 
 struct serde {
     bool is_trial;
+    bool fills_tables;         /* output.table */
     struct registry *registry; /* NULL = no format needs one */
     struct schema_cache schemas;
     struct config_format in[PARTS];
@@ -76,6 +77,7 @@ bool serde_open(const struct config *config, struct ledger *ledger, struct runti
     bool is_plain = true;
 
     serde->is_trial = runtime == NULL;
+    serde->fills_tables = config->output_table != NULL;
     serde->out[KEY] = config->output_key_format;
     serde->out[VALUE] = config->output_value_format;
     for (enum part part = KEY; ok && part < PARTS; part++) {
@@ -138,6 +140,16 @@ static bool find_header(struct bytes headers, const char *name, struct bytes *va
     return value_out->size > 0;
 }
 
+static bool decode_part(struct serde *serde, struct schema *schema, enum part part,
+                        struct bytes raw, const struct bytes *index, struct translated *made_out,
+                        struct err *err)
+{
+    if (serde->fills_tables) {
+        schema_warn_of_unions(schema);
+    }
+    return schema_decode(schema, raw, index, serde->noted, &serde->rooms[part], made_out, err);
+}
+
 /* Its schema is named by a header, or in front of it. */
 static bool read_framed(struct serde *serde, const struct input_record *record, const char *topic,
                         enum part part, struct bytes raw, const struct patience *patience,
@@ -165,8 +177,7 @@ static bool read_framed(struct serde *serde, const struct input_record *record, 
     } else {
         raw = (struct bytes){.at = raw.at + framing.size, .size = raw.size - (int64_t)framing.size};
     }
-    return schema_decode(schema, raw, has_header ? &index : NULL, serde->noted, &serde->rooms[part],
-                         made_out, err);
+    return decode_part(serde, schema, part, raw, has_header ? &index : NULL, made_out, err);
 }
 
 static bool begins_with(struct bytes bytes, const char *head)
@@ -208,8 +219,7 @@ static bool read_part(struct serde *serde, const struct input_record *record, co
     if (serde->fixed[part] == NULL) {
         return read_framed(serde, record, topic, part, raw, patience, made_out, err);
     }
-    if (schema_decode(serde->fixed[part], raw, NULL, serde->noted, &serde->rooms[part], made_out,
-                      err)) {
+    if (decode_part(serde, serde->fixed[part], part, raw, NULL, made_out, err)) {
         return true;
     }
     /* A small number begins with zeros, as the id of a schema does. */

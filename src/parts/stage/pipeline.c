@@ -293,7 +293,8 @@ bool pipeline_run(const struct config *config, struct ledger *ledger, struct pip
     run->can_keep = pipeline_can_keep(config, pipeline);
     if (!bad_records_leave_unreadable(config, ledger, run, err) ||
         !pipeline_process(pipeline, run, err) ||
-        !table_check_run(ledger, pipeline->table, run, err)) {
+        !table_check_run(ledger, pipeline->table, run, err) ||
+        !ledger_warnings(ledger, run->batch->number, run->time_ms, err)) {
         return false;
     }
     warn_of_framing(run);

@@ -416,6 +416,7 @@ static bool staging_commit(struct staging *staging, stage_table_creator *create,
     }
     job->delivery.unsynced |= syncs_later;
     output_table_committed(job->pipeline->table);
+    warnings_committed();
     return failpoint("stage-after-commit", err);
 }
 

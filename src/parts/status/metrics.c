@@ -65,7 +65,7 @@ static const struct number NUMBERS[] = {
      "Rows that the database has refused, and that were set aside."},
     {"doubled_records_total", COUNTER, NUMBER, AT(figures.doubled),
      "Duplicates noticed in an output."},
-    {"drift_signs_total", COUNTER, NUMBER, AT(figures.warnings[COPY_DRIFT]),
+    {"drift_signs_total", COUNTER, NUMBER, AT(figures.warnings[WARN_DRIFT]),
      "Signs in change events that a table may differ from its source."},
     {"in_doubt_batches", GAUGE, NUMBER, AT(in_doubt), "Batches planned and not settled, 0 or 1."},
     {"in_doubt_offsets", GAUGE, NUMBER, AT(planned), "Offsets of the batch that isn't settled."},
@@ -197,6 +197,21 @@ static void print_last_batch(FILE *out, const struct metrics *metrics)
     }
 }
 
+static void print_warnings(FILE *out, const struct metrics *metrics, enum warning_metric metric,
+                           const char *name, const char *help)
+{
+    const char *last = ""; /* warnings that share a name are neighbours */
+
+    print_family(out, name, COUNTER, help);
+    for (enum warning warning = 0; warning < WARNING_COUNT; warning++) {
+        if (WARNINGS[warning].metric == metric && strcmp(WARNINGS[warning].name, last) != 0) {
+            last = WARNINGS[warning].name;
+            print_sample(out, metrics, name, "kind", last);
+            fprintf(out, "} %" PRId64 "\n", metrics->figures.warnings[warning]);
+        }
+    }
+}
+
 static void print_events(FILE *out, const struct metrics *metrics)
 {
     print_family(out, "events_total", COUNTER, "Events in the ledger, by kind.");
@@ -204,11 +219,11 @@ static void print_events(FILE *out, const struct metrics *metrics)
         print_sample(out, metrics, "events_total", "kind", EVENTS[i].kind);
         fprintf(out, "} %" PRId64 "\n", metrics->figures.events[EVENTS[i].event]);
     }
-    print_family(out, "copy_warnings_total", COUNTER,
-                 "Warnings that a table may be wrong, by kind.");
-    for (size_t kind = 0; kind < COPY_WARNING_KINDS; kind++) {
-        print_sample(out, metrics, "copy_warnings_total", "kind", COPY_WARNING_NAMES[kind]);
-        fprintf(out, "} %" PRId64 "\n", metrics->figures.warnings[kind]);
+    print_warnings(out, metrics, WARNING_COPY_METRIC, "copy_warnings_total",
+                   "Warnings that a table may be wrong, by kind.");
+    if (metrics->has_pipeline) {
+        print_warnings(out, metrics, WARNING_TABLE_METRIC, "table_warnings_total",
+                       "Further warnings that rows may be wrong, by kind.");
     }
 }
 

@@ -31,6 +31,7 @@ struct metrics {
     int64_t missing_inputs; /* topics */
     int64_t held_up;        /* 1 = something keeps the job from its work */
     int64_t waiting;        /* records in a shared job's oncesink_set_aside; −1 = unknown */
+    bool has_pipeline;      /* SQL, or output.table */
     bool has_topic;         /* ledger.topic is set. Then: */
     bool lacks_ledger;      /* it isn't open yet, so only the process has figures */
     int64_t standby;        /* 1 = another process runs the job */

@@ -245,6 +245,7 @@ static void write_metrics(struct job *job, bool up, int exit_code)
         .missing_inputs = (int64_t)job->topics.left_out.count,
         .held_up = status->trouble.held_up,
         .waiting = waiting_of(job),
+        .has_pipeline = job->pipeline != NULL,
         .has_topic = job->ledger_topic != NULL,
         .lacks_ledger = runtime->ledger == NULL,
         .standby = ledger_topic_is_standby(job->ledger_topic),

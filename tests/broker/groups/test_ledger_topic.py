@@ -278,7 +278,7 @@ def test_a_person_chooses_if_the_ledger_has_gone_on_with_another_topic(machines)
     machines.deliver(machine)
     assert "lacks commits" not in machine.log()
     machine.settings["ledger.topic"] = machines.pages
-    refused(machine, 77, "has batches that ledger.topic")
+    refused(machine, 77, "has commits that ledger.topic")
     machine.settings["ledger.topic"] = machines.settings["ledger.topic"] = f"{machines.pages}3"
     machines.deliver(machine)
     machines.assert_exact_on_a_new_machine()
@@ -330,7 +330,38 @@ def test_settings_that_cannot_go_with_it_are_refused_before_the_start(machines, 
 def test_a_pattern_does_not_choose_the_topic(machines):
     machines.settings["input.topics"] = f"^{machines.settings['job.name']}-(in|ledger)$"
     machines.deliver(machines.new())
-    machines.assert_exact_on_a_new_machine()
+    machine = machines.assert_exact_on_a_new_machine()
+    del machine.settings["ledger.topic"]
+    machines.deliver(machine)
+    assert "it was the job's ledger.topic" in machine.log()
+    assert query(machine, "SELECT records FROM oncesink_totals") == [(machines.sent,)]
+
+
+def test_sql_sends_nothing_to_the_topic(machines):
+    refused(machines.new(**{"output.topic": None, "ledger.topic": f"{machines.input}_out"}), 78, "output.topic too")
+    machines.sql.write_text(f"INSERT INTO output (topic, value) SELECT '{machines.pages}', value FROM batch;")
+    machines.send()
+    refused(machines.new(), 77, "which is ledger.topic")
+
+
+def test_a_mistyped_name_harms_no_ledger(machines):
+    machine = machines.deliver(machines.new())
+    refused(machines.new(**{"ledger.topic": f"{machines.pages}x"}), 77, "check the topic's name")
+    machine.settings["ledger.topic"] = f"{machines.pages}y"
+    assert machine.run("--until-end") == 0
+    machine.settings["ledger.topic"] = machines.pages
+    refused(machine, 77, "has commits that ledger.topic")
+    assert not moved_away(machine)
+
+
+def test_a_backup_is_neither_made_of_an_old_file_nor_replaced_in_silence(machines):
+    old = machines.deliver(machines.new())
+    machines.deliver(machines.new())
+    assert "may not be its newest" in recover("backup", old.ledger, old.folder / "1.db").complaint
+    done = recover("reconcile", old.file, "--yes")
+    assert done.code == 77 and "name a topic that isn't there yet" in done.complaint and not moved_away(old)
+    machines.deleted()
+    assert "may not be the job's newest" in recover("backup", old.file, old.folder / "2.db").complaint
 
 
 # ── the topic is harmed ──

@@ -1,0 +1,184 @@
+/* What the job says about tables and their values. Each warning is a row of WARNINGS, which tells
+ * whether rows may be wrong, and when it is said again.
+ *
+ *     warning_say ─► the log
+ *          └ rows may be wrong ─► warnings_pending ─► ledger_warnings ─► warnings_committed
+ *                                        ▲                   │
+ *                                        └─── rolled back ───┘
+ *
+ * Metrics, `status` and the page read the ledger's events. The ledger gets an event no later than
+ * the table gets the rows, so a kill hides none.
+ *
+ * The state belongs to the process, as the log does: a table has several definitions, and these
+ * come and go. Main thread. */
+#ifndef WARNING_H
+#define WARNING_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* Each has one message. oncesink-troubleshooting(7) has its cause and its fix. */
+enum warning {
+    /* release 0.7 has counted these */
+    WARN_DRIFT,
+    WARN_ERASED_VALUE,
+    WARN_UNKNOWN_OLD_KEY,
+    WARN_ZERO_KEY,
+    WARN_UPDATE_WITHOUT_ROW,
+    WARN_REPEATED_KEY_CHANGE,
+    WARN_REPEATED_EVENTS,
+    WARN_EXPIRED_RETRY,
+    WARN_UNKNOWN_ENVELOPE,
+    WARN_SURPLUS_KEY_FIELD,
+    WARN_CONTRADICTED_KEY,
+    WARN_SERIAL_KEY,
+    WARN_CHANGE_AS_NEW_ROW,
+    WARN_SKIPPED_TOMBSTONES,
+    WARN_UNKNOWN_PARTITIONED_KEY,
+    WARN_PARTIAL_KEY,
+    WARN_TIME_SPELLING,
+    WARN_CUT_VALUES,
+    WARN_REFUSED_NULL,
+    WARN_GUESSED_TYPE,
+    WARN_JSON_IN_STRING,
+    WARN_BASE64_DECIMAL,
+    WARN_UNKNOWN_ENCODING,
+    WARN_DECIMAL_AS_BYTES,
+    WARN_DROPPED_ZONE,
+    WARN_MISSING_ZONE,
+    WARN_UNKNOWN_UNIT,
+    WARN_NUMBER_AS_TIME,
+    WARN_LOST_TYPES,
+    WARN_UNLIKELY_TIME,
+    WARN_TRUNCATED_NAME,
+    WARN_FIELD_TWICE,
+    WARN_RESERVED_NAME,
+
+    /* rows merge, stay, or come twice */
+    WARN_TEXT_VERSION,
+    WARN_MERGED_ROWS,
+    WARN_MERGED_RECORDS,
+    WARN_SHARED_TABLE,
+    WARN_DUPLICATES_STAY,
+    WARN_BOOLEAN_DELETED,
+    WARN_ROW_OF_NULLS,
+    WARN_SPARED_ROWS,
+    WARN_MARKED_ROW_STAYS,
+    WARN_ROW_SECURITY,
+    WARN_PARTITION_AND_PARENT,
+    WARN_CASCADE,
+    WARN_TRIGGER,
+    WARN_TWO_KEY_FORMS,
+    WARN_KEY_FORMAT,
+    WARN_WRITTEN_TWICE,
+
+    /* a table lacks records */
+    WARN_TABLE_GONE,
+    WARN_LATE_TABLE,
+    WARN_LATE_LEDGER_TABLE,
+    WARN_OTHER_TABLE,
+    WARN_MOVED_TOPIC,
+
+    /* a row lacks a value */
+    WARN_UNKNOWN_FIELD,
+    WARN_UNKNOWN_EVENT_TYPE,
+    WARN_UNKNOWN_BRANCH,
+    WARN_LATER_FORMAT,
+    WARN_RAW_VALUE,
+    WARN_NEW_FIELD,
+    WARN_IMPOSSIBLE_COLUMN,
+    WARN_MISSPELT_COLUMN,
+    WARN_ONLY_KEY,
+    WARN_FALSE_SCHEMA,
+    WARN_GENERATED_COLUMN,
+    WARN_MISSED_DEFAULT,
+    WARN_MISSING_FIELD,
+    WARN_RESET_COLUMN,
+
+    /* a row has another value */
+    WARN_NULL_AS_DEFAULT,
+    WARN_SQL_NULL_AS_DEFAULT,
+    WARN_PLACEHOLDER,
+    WARN_SQL_PLACEHOLDER,
+    WARN_MIXED_FIELDS,
+    WARN_NUMBER_AS_TEXT,
+    WARN_CUT_TIME,
+    WARN_INVALID_UTF8,
+    WARN_GUESSED_COLUMNS,
+    WARN_COLUMN_TOO_NARROW,
+    WARN_REFUSED_ALTER,
+
+    /* the rows are as the settings ask */
+    WARN_CHOSEN_KEY,
+    WARN_JOINED_TOPICS,
+    WARN_NO_MATCH,
+    WARN_UNUSED_ENTRY,
+    WARN_LOST_EXCLUSION,
+    WARN_EMPTY_COLUMNS,
+    WARN_DROPPED_KEYS,
+    WARN_DROPPED_HEADERS,
+    WARN_DECIMAL_AS_TEXT,
+    WARN_KEPT_NULL,
+    WARN_REPLACED_NUL,
+    WARN_NULL_IN_NEW_KEY,
+    WARN_SIMILAR_TABLE,
+    WARN_UNUSED_TABLE,
+    WARN_TABLE_WITHOUT_KEY,
+    WARNING_COUNT,
+};
+
+enum warning_metric {
+    WARNING_NO_METRIC,    /* the rows are right; only the log has it */
+    WARNING_COPY_METRIC,  /* rows may be wrong: oncesink_copy_warnings_total */
+    WARNING_TABLE_METRIC, /* the same, in oncesink_table_warnings_total */
+};
+
+enum warning_repeat {
+    WARNING_ONCE,   /* for each subject, in each process */
+    WARNING_HOURLY, /* it tells of one event, and the next one harms a table that was repaired */
+    WARNING_EACH_TIME,
+};
+
+struct warning_row {
+    const char *name; /* the metric's label. An event's text begins with it, and a colon */
+    enum warning_metric metric;
+    enum warning_repeat repeat;
+};
+
+extern const struct warning_row WARNINGS[WARNING_COUNT];
+
+/* The first warning with that name; WARNING_COUNT = there is none. */
+enum warning warning_named(const char *name);
+
+/* A *subject* is what a warning is about, as a hash. Tables and columns have one (table_def.h). */
+uint64_t warning_subject(const char *text);
+
+/* Does nothing unless the warning is due. */
+void warning_say(enum warning warning, uint64_t subject, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* Ask first if the check or the message takes much work. */
+bool warning_is_due(enum warning warning, uint64_t subject);
+
+/* It counts as said, since another message has told of it. */
+void warning_mute(enum warning warning, uint64_t subject);
+
+/* Call it before a batch, with CLOCK_MONOTONIC. */
+void warnings_renew(int64_t now_ms);
+
+struct pending_warning {
+    enum warning warning;
+    char *text;
+};
+
+/* Those that the ledger doesn't have yet; valid until the next call of this file. */
+size_t warnings_pending(const struct pending_warning **items_out);
+
+/* The ledger has committed what warnings_pending has given last. */
+void warnings_committed(void);
+
+/* Forgets all, as a new process has. */
+void warnings_reset(void);
+
+#endif
