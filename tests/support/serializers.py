@@ -10,7 +10,8 @@ test` makes in ~/.cache/oncesink/serializers:
 A schema is {"kind": "avro" | "json" | "protobuf", "schema": ...}; None: the bytes are text, or JSON if it isn't text
 that is written. With "bare", nothing in front of the data names the schema. Of Protobuf there are also "file", a
 FileDescriptorProto as JSON, "message", and perhaps "imports", the files that it needs. What JSON can't say is
-{"$decimal": "1.50"}, {"$time": ISO}, {"$date": ISO}, {"$bytes": HEX}.
+{"$decimal": "1.50"}, {"$time": ISO}, {"$date": ISO}, {"$bytes": HEX}. {"$branch": [NAME, VALUE]} chooses the branch of
+an Avro union.
 
 The registry is one of registry.py, or the address of a real one.
 """
@@ -66,6 +67,11 @@ class Serializers:
         self._name(key, value)
         self._ask(write=topic, value=value, key=key, records=records, in_header=in_header)
 
+    def encode(self, schema, values):
+        """The bytes of each value, for a test that sends them itself."""
+        self._name(schema)
+        return [bytes.fromhex(each) for each in self._ask(encode=values, value=schema)]
+
     def read(self, topic, count, value=None, key=None, whole=False):
         """The first records of its partition 0; `whole`: it must have no others. Text that is JSON comes as that."""
         records = self._ask(read=topic, value=value, key=key, count=count, whole=whole)
@@ -83,6 +89,8 @@ def from_json(what):
         return datetime.datetime.fromisoformat(what["$time"])
     if "$date" in what:
         return datetime.date.fromisoformat(what["$date"])
+    if "$branch" in what:
+        return tuple(what["$branch"])
     return bytes.fromhex(what["$bytes"]) if "$bytes" in what else what
 
 
@@ -164,6 +172,10 @@ def serve(bootstrap, url, login):
         assert producer.flush(READ_S_MAX) == 0
         return True
 
+    def encode(ask):
+        codec, context = Codec(client, ask["value"], False), SerializationContext("encoded", MessageField.VALUE)
+        return [codec.writer(codec.prepare(value), context)[codec.skipped:].hex() for value in ask["encode"]]
+
     def read(ask):
         consumer = confluent_kafka.Consumer({"bootstrap.servers": bootstrap, "group.id": "none"})
         consumer.assign([confluent_kafka.TopicPartition(ask["read"], 0, 0)])
@@ -190,7 +202,7 @@ def serve(bootstrap, url, login):
     for line in sys.stdin:
         ask = json.loads(line, object_hook=from_json)
         answer = (base64.b64encode(descriptor_of(ask["descriptor"]).SerializeToString()).decode()
-                  if "descriptor" in ask else write(ask) if "write" in ask else read(ask))
+                  if "descriptor" in ask else write(ask) if "write" in ask else encode(ask) if "encode" in ask else read(ask))
         print(json.dumps(answer, default=to_json), flush=True)
 
 

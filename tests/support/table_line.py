@@ -10,6 +10,10 @@ from kafka import die_with_parent
 from service import EXIT_S_MAX, REPORTS, program
 
 
+def encoded(data):
+    return None if data is None else base64.b64encode(data).decode()
+
+
 class Line:
     def __init__(self, kafka, topics, name, folder, database):
         self.topics, self.name, self.folder, self.database = topics, name, folder, database
@@ -19,11 +23,11 @@ class Line:
         topics("create_topics", topics={name: {"partitions": 2}})
 
     def send(self, *records, partition=0):
+        """A record is (KEY, VALUE), and then perhaps its headers, each as (NAME, VALUE)."""
         self.sent[partition] += records
         self.topics("produce", records=[
-            {"topic": self.name, "partition": partition,
-             **{part: None if data is None else base64.b64encode(data).decode() for part, data in zip(("key", "value"), record)}}
-            for record in records])
+            {"topic": self.name, "partition": partition, "key": encoded(key), "value": encoded(value),
+             "headers": [[name, encoded(data)] for name, data in headers]} for key, value, *headers in records])
 
     def call(self, name, *words, code=0, text="", **env):
         done = subprocess.run([program(name), *words, *self.flags], cwd=self.folder, env={**os.environ, **env}, input=text,
@@ -42,4 +46,9 @@ class Line:
             return [dict(row) for row in db.execute(sql)]
 
     def execute(self, sql):
-        (self.database.run if self.database else self.ledger)(sql)
+        """One statement, or several."""
+        if self.database:
+            self.database.run(sql)
+            return
+        with contextlib.closing(sqlite3.connect(self.folder / f"{self.name}.db", isolation_level=None)) as db:
+            db.executescript(sql)

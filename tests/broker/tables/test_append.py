@@ -14,7 +14,7 @@ from registry import Registry
 from seed import new_seed
 from table_line import Line
 
-PARTS = ("kafka_topic", "kafka_partition", "kafka_offset", "kafka_timestamp", "kafka_key", "kafka_raw")
+PARTS = ("kafka_topic", "kafka_partition", "kafka_offset", "kafka_timestamp", "kafka_key", "kafka_raw", "kafka_schema")
 
 
 def parse(text):
@@ -67,7 +67,7 @@ def line(request, kafka, topics, name, tmp_path):
 ODD_NAMES = [b"", b" ", b"N0", b"a.b", b'q\\"\'', b"b\\\\s", b"%s", b"$1", b"?", b"line\\n", "größe".encode(), b"n0\\u0000", b"\xff",
              b"\\ud800", b"x" * 63, b"x" * 64, b"x" * 65, "é".encode() * 40, b"select", b"xmin", b"rowid", b"oid", b"t", b"op",
              b"after", b"schema", b"payload", b"__deleted", b"kafka_raw", b"KAFKA_KEY", b"kafka_offset", b"kafka_value",
-             b"kafka_deleted"]
+             b"kafka_deleted", b"kafka_schema", b"kafka_headers"]
 ODD_FIELDS = [b"null", b"-0", b"1.0", b"1E2", b"1e400", b"1e-400", b"5e-324", b"1e999999", b"0e999999", b"9223372036854775807",
               b"9223372036854775808", b"-9223372036854775809", b"9007199254740993.0", b"0.10000000000000001", b"7" * 2000,
               b"0." + b"3" * 30, b'""', b'"007"', b'"true"', b'"NaN"', b'"[1]"', b'"{x}"', b'"\\\\N"', b'"\\t\\r\\n\\\\."',
@@ -140,7 +140,7 @@ def test_a_record_may_be_wider_than_a_row(line):
 
 
 def test_excluded_fields_stay_out_of_kafka_raw_and_a_retry_gets_them(line):
-    line.send((None, b'{"a":1}'), (None, b"pin=1"), (None, b'{"a":"\\u0000","pin":1}'))
+    line.send((None, b'{"a":"x"}'), (None, b"pin=1"), (None, b'{"a":"\\u0000","pin":1}'))
     line.run("--append", "-Xoutput.table.exclude=pin")
     assert [row["kafka_raw"] for row in line.rows()] == [None]
     line.call("oncesink-recover", "retry", "--append", "--yes")

@@ -1,0 +1,627 @@
+"""Tables of events: what --append makes of Avro, Protobuf, change events and headers. The rules are in
+oncesink-tables(7), "Types of events". Confluent's serializers write the records. ONCESINK_SEED=N repeats a random run."""
+
+import collections
+import itertools
+import json
+import random
+import re
+from decimal import Decimal
+
+import pytest
+
+from events import TEXT, Table
+from full import SOAK
+from manual import blocks
+from registry import Registry
+from seed import new_seed
+from serializers import Serializers
+from table_line import Line, encoded
+
+
+class EventLine(Line):
+    def __init__(self, confluent, *arguments):
+        super().__init__(*arguments)
+        self.confluent = confluent
+        self.formats = ["-Xvalue.format=registry", f"-Xschema.registry.url={confluent.registry.url}"]
+
+    def write(self, schema, *values):
+        self.send(*((None, data) for data in self.confluent.encode(schema, values)))
+
+    def send_json(self, *values):
+        self.send(*((None, json.dumps(value).encode()) for value in values))
+
+    def send_events(self, *events):
+        self.send(*((key and key.encode(), value and value.encode()) for key, value in events))
+
+    def warnings(self, *words):
+        """Runs the job. Leaves out the warning of an address on the command line."""
+        return re.findall(r"^\S+ warning: (?!--set output.database)(.*)", self.run(*words), re.M)
+
+    def append(self, *words):
+        return self.warnings("--append", *self.formats, *words)
+
+    def use_sql(self, sql):
+        (self.folder / "job.sql").write_text(sql)
+        (self.folder / "job.conf").write_text("pipeline.sql = job.sql\n")
+        at = self.flags.index("--table")
+        self.flags[at:] = [*self.flags[at + 2:], "job.conf"]
+
+    def rows(self, columns="*"):
+        query = f"SELECT {columns} FROM t ORDER BY kafka_offset"
+        if not self.database:
+            return self.ledger(query)
+        return [json.loads(row, parse_float=Decimal) for row in
+                self.database.run(f"SELECT row_to_json(r) FROM ({query}) r").split("\n")[:-1]]
+
+    def column(self, expression):
+        return [row["cell"] for row in self.rows(f"{expression} AS cell")]
+
+
+@pytest.fixture(scope="module")
+def confluent(kafka):
+    with Registry() as registry, Serializers(kafka.bootstrap, registry) as running:
+        yield running
+
+
+@pytest.fixture(params=["sqlite", "postgres"])
+def line(request, confluent, kafka, topics, name, tmp_path):
+    return EventLine(confluent, kafka, topics, name, tmp_path,
+                     None if request.param == "sqlite" else request.getfixturevalue("database"))
+
+
+only_sqlite = pytest.mark.parametrize("line", ["sqlite"], indirect=True)
+
+
+def having(words, warnings):
+    return [warning for warning in warnings if words in warning]
+
+
+def statements(warnings):
+    return re.findall(r"run: (ALTER TABLE .*)", "\n".join(warnings))
+
+
+# ── schemas: both formats are described in Avro's notation ──────────────────────────────────────
+
+def record(name, /, **fields):
+    return {"type": "record", "name": name, "fields": [{"name": field, "type": kind} for field, kind in fields.items()]}
+
+
+def array(kind):
+    return {"type": "array", "items": kind}
+
+
+def name_of(kind):
+    return kind if isinstance(kind, str) else kind.get("name", kind["type"])
+
+
+def avro(schema):
+    return {"kind": "avro", "schema": schema}
+
+
+def protobuf(message, *others, **more):
+    """A file of the package `shop`: `others`, and then `message`, which is sent. A union is a oneof with the fields F, F_1, F_2.
+    A field's number depends only on its place."""
+    file = {"name": "shop.proto", "package": "shop", "syntax": "proto3", "messageType": [], "enumType": []}
+    texts = {}
+
+    def declare(kind):
+        if isinstance(kind, str) or kind["name"] in texts:
+            return
+        if kind["type"] == "enum":
+            values = [{"name": f"{kind['name']}_{symbol}", "number": n} for n, symbol in enumerate(kind["symbols"])]
+            file["enumType"].append({"name": kind["name"], "value": values})
+            texts[kind["name"]] = "enum %s { %s}" % (kind["name"], "".join("%(name)s = %(number)d; " % each for each in values))
+            return
+        described, lines = {"name": kind["name"], "field": [], "oneofDecl": []}, []
+        for place, field in enumerate(kind["fields"]):
+            if isinstance(field["type"], list):
+                members = [add(described, member_name(field["name"], n), 10 * place + n + 1, branch, oneofIndex=len(described["oneofDecl"]))
+                           for n, branch in enumerate(each for each in field["type"] if each != "null")]
+                described["oneofDecl"].append({"name": f"{field['name']}_is"})
+                lines.append(f"oneof {field['name']}_is {{ {' '.join(members)} }}")
+            else:
+                lines.append(add(described, field["name"], 10 * place + 1, field["type"]))
+        file["messageType"].append(described)
+        texts[kind["name"]] = f"message {kind['name']} {{ {' '.join(lines)} }}"
+
+    def add(described, name, number, kind, **how):
+        is_list = name_of(kind) == "array"
+        kind = kind["items"] if is_list else kind
+        declare(kind)
+        how |= {"type": f"TYPE_{kind.upper()}"} if isinstance(kind, str) else {
+            "type": "TYPE_ENUM" if kind["type"] == "enum" else "TYPE_MESSAGE", "typeName": f".shop.{kind['name']}"}
+        described["field"].append({"name": name, "number": number, "label": "LABEL_REPEATED" if is_list else "LABEL_OPTIONAL", **how})
+        return f"{'repeated ' * is_list}{name_of(kind)} {name} = {number};"
+
+    for each in *others, message:
+        declare(each)
+    return {"kind": "protobuf", "schema": "\n".join(['syntax = "proto3"; package shop;', *texts.values()]), "file": file,
+            "message": f"shop.{message['name']}", **more}
+
+
+def member_name(field, n):
+    return f"{field}_{n}" if n else field
+
+
+def branch(name, value):
+    return {"$branch": [name, value]}
+
+
+# ── the random test ─────────────────────────────────────────────────────────────────────────────
+
+# The values of one type differ little, and look like values of other types: "QUJD" is the base64 of "ABC".
+SMALL, LARGE = [1, 0, 2**31 - 1], [1, 0, 2**53, 2**53 + 1, 2**63 - 1]
+VALUES = {
+    **dict.fromkeys(["int", "int32", "sint32", "sfixed32"], [*SMALL, -1]),
+    **dict.fromkeys(["long", "int64", "sint64"], [*LARGE, -2**63]),
+    **dict.fromkeys(["uint32", "fixed32"], [*SMALL, 2**32 - 1]),
+    **dict.fromkeys(["boolean", "bool"], [True, False]),
+    "uint64": [*LARGE, 2**64 - 2, 2**64 - 1],
+    "float": [1.0, 0.0, 0.1, 1.5, 2.0**24, float("nan"), float("inf")],
+    "double": [1.0, 0.0, 0.1, 0.10000000000000002, 1.5, 2.0**24 + 1, 2.0**53, 1e300, float("nan"), float("-inf")],
+    "string": ["ABC", "QUJD", "ABC ", "", "1", "1.0", "true", "null", "A", "NaN", '{"a":1}', '["ABC"]', "[1]", "[]", "\\x414243", "A\0"],
+    "bytes": [b"ABC", b"QUJD", b"", b"1", b"A\0", b"\xff", b"\xfe"],
+}
+MONEY = {"type": "bytes", "logicalType": "decimal", "precision": 22, "scale": 2}
+AMOUNTS = ["1.00", "1.01", "12345678901234567890.01", "12345678901234567890.02"]
+ENUM = {"type": "enum", "name": "@Grade", "symbols": ["A", "QUJD"]}
+
+
+def box(kind, name="Box"):
+    return record(f"@{name}", a=kind)
+
+
+# The types that a field has in its life, one for each run. "@" makes a name unique.
+AVRO_LIVES = [
+    ["int", "long", "double"], ["int", "float", "double"], ["float", "double"], ["string", "bytes", "string"], ["bytes", "string"],
+    ["boolean", ["null", "boolean"]], [MONEY], [ENUM], [array("int"), array("long"), array("double")], [array("string"), array("bytes")],
+    [box("int"), box("double")], [box("string"), box("bytes")], ["int", ["null", "int"], ["null", "long", "string"]],
+    ["string", ["string", array("string"), box("int")]], [["long", "double", "string"]], [["boolean", "long"]],
+    [[box("int"), record("@Other", b="int"), array("int")]]]
+ALIKE_LIVES = [[[box("int", "Paid"), box("int", "Cancelled")]], ["string", ["string", "bytes"]], [["null", "string", ENUM]],
+               [[box("int"), {"type": "map", "values": "int"}]]]
+PROTOBUF_LIVES = [
+    ["int32", "int64", "uint64"], ["uint64", "uint32", "int32"], ["bool", "int32"], ["int64", "bool"], ["sint32", "sint64"],
+    ["fixed32", "sfixed32"], ["float"], ["double"], ["string", "bytes", "string"], ["bytes", "string"], [ENUM, "int32"], ["int32", ENUM],
+    ["string", array("string")], [array("string"), "string"], [array("int32"), array("uint64")], ["bytes", box("int32")],
+    [box("int32"), "bytes"], [box("string"), box("bytes")], ["string", ["null", "string", "string", "int32"]],
+    [["null", box("int32", "Paid"), box("int32", "Cancelled")]]]
+
+
+def values_of(kind, is_protobuf):
+    """[(what the library gets, what that means)]. Two meanings are equal only where the formats or the manual say so:
+    a number has no type, a string is its bytes, and NaN is "NaN"."""
+    if isinstance(kind, list):
+        return [(branch(name_of(each), value), ("bytes", meant) if each == "bytes" and "string" in kind else meant)
+                for each in kind for value, meant in values_of(each, is_protobuf)]
+    if kind == "null":
+        return [(None, None)]
+    if kind == MONEY:
+        return [({"$decimal": amount}, Decimal(amount)) for amount in AMOUNTS]
+    if isinstance(kind, str):
+        return [scalar(value, is_protobuf) for value in VALUES[kind]]
+    if kind["type"] == "enum":
+        return [(n if is_protobuf else symbol, (kind["name"], symbol)) for n, symbol in enumerate(kind["symbols"])]
+    if kind["type"] == "array":
+        return [([], ("array",))] + [([value], ("array", meant)) for value, meant in values_of(kind["items"], is_protobuf)]
+    field, inner = ("a", kind["values"]) if kind["type"] == "map" else kind["fields"][0].values()
+    return [({field: value}, (name_of(kind), meant)) for value, meant in values_of(inner, is_protobuf)]
+
+
+def scalar(value, is_protobuf):
+    if isinstance(value, bytes):
+        return encoded(value) if is_protobuf else {"$bytes": value.hex()}, value
+    if isinstance(value, str):
+        return value, value.encode()
+    text = json.dumps(value)
+    if isinstance(value, bool):
+        return value, text
+    return (value, Decimal(text)) if Decimal(text).is_finite() else (text if is_protobuf else value, text.encode())
+
+
+# `fields`: the meaning of each that isn't null. `kinds`: of the fields whose schema gives them one type.
+Event = collections.namedtuple("Event", "name fields kinds data")
+
+
+def events_of(confluent, types, name, form):
+    """Each event differs from the type's first one in one field. `types`, {name: {field: type}}, share a file or a union."""
+    is_protobuf = form == "protobuf"
+    prefix = "" if is_protobuf else "shop."
+    records = {each: record(prefix + each, **{field: json.loads(json.dumps(kind).replace("@", f"{prefix}{each}_{field}_"))
+                                              for field, kind in fields.items()}) for each, fields in types.items()}
+
+    def choices(field, kind):
+        if is_protobuf and isinstance(kind, list):
+            return [({}, {})] + [choice for n, each in enumerate(kind[1:]) for choice in choices(member_name(field, n), each)]
+        return [({field: value}, {} if meant is None else {field: meant}) for value, meant in values_of(kind, is_protobuf)]
+
+    lists = [choices(field["name"], field["type"]) for field in records[name]["fields"]]
+    picks = [[choice if each is varied else each[0] for each in lists] for varied in lists for choice in varied]
+    values, meanings = ([dict(collections.ChainMap(*(choice[part] for choice in pick))) for pick in picks] for part in (0, 1))
+    if form == "union":
+        data = confluent.encode(avro(list(records.values())), [branch(prefix + name, value) for value in values])
+    else:
+        data = confluent.encode(protobuf(records[name], *records.values()) if is_protobuf else avro(records[name]), values)
+    kinds = {field: json.dumps(kind) for field, kind in types[name].items() if not isinstance(kind, list)}
+    return [Event(f"shop.{name}", meant, kinds, each) for meant, each in zip(meanings, data)]
+
+
+def draw_types(draw, lives, alike_lives):
+    """{a type's name: {field: life}}. A twin has the fields of another type, and a rival has one's name for another life."""
+    types = {f"Event{n}": {f"f{n}": life} for n, life in enumerate(lives + alike_lives)}
+    types |= {f"Twin{name}": types[name] for name in draw.sample(list(types), 4)}
+    types |= {f"Rival{n}": {"shared": draw.choice(lives)} for n in range(3)}
+    types |= {f"RivalOf{n}": {f"f{n}": draw.choice(lives)} for n in draw.sample(range(len(lives)), 2)}
+    return types | ({"Both": dict(zip("gh", draw.sample(alike_lives, 2)))} if alike_lives else {})
+
+
+def draw_events(draw, confluent, types, forms, run):
+    """Some producers are a version behind or ahead. A field that may be null comes and goes."""
+    note, events = ["null", "sint32" if "protobuf" in forms else "int"], []
+    for version, names in (run, list(types)), (abs(run + draw.choice([-1, 1])), draw.sample(list(types), len(types) // 4)):
+        now = {name: {field: life[min(version, len(life) - 1)] for field, life in lives.items()} |
+               ({f"note{draw.randrange(2)}": note} if draw.random() < 0.2 else {}) for name, lives in types.items()}
+        events += [event for name in names for event in events_of(confluent, now, name, draw.choice(forms))]
+    draw.shuffle(events)
+    return events
+
+
+def is_excused(line, one, other, has_raw, warnings):
+    """May two events give equal rows? Each difference needs the manual, or a warning that names both its branches."""
+    def is_told(field, *pair):
+        if not line.database and field in one.kinds and field in other.kinds and set(pair) in ({"true", 1}, {"false", 0}):
+            return True         # "With a schema, true and false come back as 1 and 0."
+        names = ["string" if isinstance(meant, bytes) else meant[0] if isinstance(meant, tuple) else None for meant in pair]
+        inside = [meant[-1] if isinstance(meant, tuple) else meant if has_raw else None for meant in pair]
+        are_bytes = ['"bytes"' in event.kinds.get(field, "") for event in (one, other)]
+        if names[0] == names[1] and set(zip(inside, are_bytes)) == {(b"ABC", True), (b"QUJD", False)}:
+            return True         # "Inside an object or an array, bytes are always base64." kafka_raw is an object, too.
+        return any(having("the branches {} and {},".format(*order), warnings) for order in (names, names[::-1]))
+
+    differences = [(field, one.fields.get(field), other.fields.get(field)) for field in one.fields | other.fields
+                   if one.fields.get(field) != other.fields.get(field)]
+    return one.name == other.name and all(is_told(*each) for each in differences)
+
+
+def faults_of_equal_rows(line, events, rows, warnings):
+    groups = collections.defaultdict(dict)
+    for event, row in zip(events, rows, strict=True):
+        cells = tuple((name, cell) for name, cell in row.items() if name not in ("kafka_offset", "kafka_timestamp"))
+        groups[row["kafka_raw"] is not None, repr(cells) if line.database else cells][repr((event.name, event.fields))] = event
+    return [f"equal rows: {one.name} {one.fields}, and {other.name} {other.fields}" for (has_raw, _), group in groups.items()
+            for one, other in itertools.combinations(group.values(), 2) if not is_excused(line, one, other, has_raw, warnings)]
+
+
+def is_number(cell, number):
+    """A decimal of SQLite is a text, and a column may have its own spelling."""
+    return re.fullmatch(r"[-+.\deE]+", str(cell)) and Decimal(str(cell)) == number
+
+
+def faults_of_columns(events, rows, warnings):
+    """Of one run. A column is emptied if it lacks most values of a type. Where the schema gives no single type, it must
+    lack five more than it has. No statement helps bytes that aren't text."""
+    faults, lacks = [], collections.Counter()
+    for event, row in zip(events, rows, strict=True):
+        if row.get("kafka_schema") != event.name:
+            faults.append(f"{event.name} has the kafka_schema {row.get('kafka_schema')}")
+        for field, meant in event.fields.items():
+            cell = row.get(field)
+            if cell is None and not (row["kafka_raw"] and having(f": {field}: ", warnings)):
+                faults.append(f"{field} has lost {meant} in silence")
+            if isinstance(meant, Decimal) and not row["kafka_raw"] and not is_number(cell, meant):
+                faults.append(f"{field} has {cell} for {meant}")
+            if cell is not None or not re.search(r"\\x(00|f)", repr(meant)):
+                lacks[field, event.kinds.get(field)] += 1 if cell is None else -1
+                lacks[field, "all"] += 1 if cell is None else -1
+    return faults + [f"{field} is emptied by {kind} without a statement" for (field, kind), surplus in lacks.items()
+                     if kind and surplus >= (5 if kind == "all" else 1) and not having(f'"{field}"', statements(warnings))]
+
+
+@pytest.mark.parametrize("turn", range(20 if SOAK else 1))
+@pytest.mark.parametrize("forms, lives, alike_lives", [
+    pytest.param(["record"], AVRO_LIVES, [], id="records"), pytest.param(["union"], AVRO_LIVES, [], id="unions"),
+    pytest.param(["record", "union"], AVRO_LIVES, ALIKE_LIVES, id="alike"), pytest.param(["protobuf"], PROTOBUF_LIVES, [], id="protobuf")])
+def test_random_events_that_differ_give_different_rows(line, forms, lives, alike_lives, turn):
+    """Only the topic with branches that look alike may have a warning that excuses equal rows."""
+    seed = new_seed()
+    print(f"ONCESINK_SEED={seed}")
+    draw = random.Random(f"{seed} {forms} {turn}")
+    types, events, warnings, faults = draw_types(draw, lives, alike_lives), [], [], []
+    for run, size in enumerate(draw.sample([draw.randint(5, 9), draw.randint(20, 60), 1000], 3)):
+        new = draw_events(draw, line.confluent, types, forms, run)
+        line.send(*((None, event.data) for event in new))
+        said = line.append(f"-Xbatch.max.records={size}")
+        rows = line.rows()
+        assert len(rows) == len(events) + len(new)
+        faults += faults_of_columns(new, rows[len(events):], said)
+        events, warnings = events + new, warnings + said
+    faults += faults_of_equal_rows(line, events, rows, warnings)
+    assert not faults, "\n".join(dict.fromkeys(faults))
+    assert bool(having("can give equal values", warnings)) == bool(alike_lives)
+    needs_raw = [row["kafka_raw"] is not None for row in rows]
+    print(f"{needs_raw.count(True)} of {len(rows)} rows need kafka_raw")
+    assert needs_raw.count(False) > len(rows) / 2
+
+
+# ── an event's type ─────────────────────────────────────────────────────────────────────────────
+
+DEPOSITED, WITHDRAWN = (record(name, cents="long") for name in ("bank.Deposited", "bank.Withdrawn"))
+PAID, REFUNDED = (record(name, cents="int64") for name in ("Paid", "Refunded"))
+CENTS = {"cents": 50}
+NAMED = [("bank.Deposited", avro(DEPOSITED), CENTS), ("bank.Withdrawn", avro(WITHDRAWN), CENTS),
+         *((name, avro([DEPOSITED, WITHDRAWN]), branch(name, CENTS)) for name in ("bank.Deposited", "bank.Withdrawn")),
+         ("shop.Paid", protobuf(PAID), CENTS), ("shop.Refunded", protobuf(REFUNDED, PAID), CENTS),
+         ("Lent", {"kind": "json", "schema": {"title": "Lent", "type": "object"}}, CENTS), (None, None, None)]
+
+
+def send_named(line):
+    """Returns the names. The last record is a tombstone."""
+    line.send(*((b"k", schema and line.confluent.encode(schema, [value])[0]) for _, schema, value in NAMED))
+    return [name for name, _, _ in NAMED]
+
+
+def test_a_row_names_the_type_of_its_event(line):
+    names = send_named(line)
+    assert line.append() == []
+    assert line.rows("kafka_schema, cents, kafka_raw") == [{"kafka_schema": name, "cents": name and 50, "kafka_raw": None} for name in names]
+
+
+def test_kafka_schema_comes_with_the_first_value_that_has_a_type(line):
+    line.send_json(CENTS)
+    line.run("--append")
+    assert "kafka_schema" not in line.rows()[0]
+    line.send_json({"schema": {"type": "struct", "name": "bank.Lent", "fields": [{"field": "cents", "type": "int64"}]}, "payload": CENTS},
+                   {"kafka_schema": "bank.Forged"})
+    line.run("--append")
+    assert line.column("kafka_schema") == [None, "bank.Lent", None]
+
+
+@only_sqlite
+def test_sql_gets_the_type_of_an_event(line):
+    line.use_sql("CREATE TABLE IF NOT EXISTS t (kafka_offset, name);"
+                 "INSERT INTO t SELECT offset, value_schema(topic, partition, offset) FROM batch;")
+    names = send_named(line)
+    line.run(*line.formats)
+    send_named(line)
+    line.run()
+    assert line.column("name") == names + [None] * len(names)
+
+
+@only_sqlite
+@pytest.mark.parametrize("job", ["append", "table", "sql"])
+def test_an_unknown_field_of_protobuf_is_told_once(line, job):
+    old, new = (protobuf(record("Ride", meters="int32", **more), bare=True) for more in ({}, {"city": "string"}))
+    (line.folder / "ride.proto").write_text(old["schema"])
+    if job == "sql":
+        line.use_sql("CREATE TABLE IF NOT EXISTS t (meters); INSERT INTO t SELECT value ->> 'meters' FROM batch;")
+    words = ["-Xvalue.format=protobuf:ride.proto", "-Xbatch.max.records=2"] + ["--append"] * (job == "append")
+
+    def write(schema, *values):     # without the index of the message, too
+        line.send(*((None, data[1:]) for data in line.confluent.encode(schema, values)))
+    write(new, {"meters": 7})
+    assert line.warnings(*words) == []
+    write(new, *[{"meters": 8, "city": "Bergen"}] * 5)
+    warning, = line.warnings(*words)
+    assert "the field number 11," in warning and "shop.Ride" in warning
+    assert line.ledger("SELECT sum(meters) AS sum FROM t") == [{"sum": 47}]
+
+
+@pytest.mark.parametrize("rules", [["--append"], []], ids=["append", "table"])
+def test_unset_fields_of_protobuf_are_no_empty_columns(line, rules):
+    ride = record("Ride", meters="int32", end=record("Place", city="string"), payment=["null", "string", "int32"])
+    line.write(protobuf(ride), {"meters": 1, "end": {"city": "Oslo"}, "payment": "cash"}, {"payment_1": 7})
+    line.run(*rules, *line.formats)
+    line.write(protobuf(ride), *[{"meters": 2}] * 1200)
+    assert line.warnings(*rules, *line.formats) == []
+
+
+@only_sqlite
+def test_a_later_format_advises_a_new_table(line):
+    framed, = line.confluent.encode(avro(DEPOSITED), [CENTS])
+    line.send((framed, framed))
+    line.run("--append", "-Xvalue.format=plain")
+    for setting, words in ("value.format", []), ("key.format", ["-Xkey.format=registry"]):
+        warning, = line.append(*words)
+        assert re.match(f"{setting} .* new table with another job.name.* loses .* restart-from-beginning", warning) and "--yes" not in warning
+    assert line.append(*words) == []
+    assert line.rows("kafka_key, kafka_raw") == [{"kafka_key": framed, "kafka_raw": framed}]
+
+
+@only_sqlite
+def test_a_match_that_fits_no_topic_is_told(line):
+    line.flags[line.flags.index("--table") + 1] = "copy_{1}"
+    line.send_json(CENTS)
+    assert len(having("output.table.match fits no topic", line.warnings("--append", r"-Xoutput.table.match=shop\.(.*)"))) == 1
+    line.flags.append("-Xjob.name=other-" + line.name)
+    assert line.warnings("--append", r"-Xoutput.table.match=t(\d+)") == []
+
+
+# ── types that serve their values ───────────────────────────────────────────────────────────────
+
+@pytest.mark.parametrize("schema, prices", [
+    (avro(record("Sale", price=MONEY)), [{"$decimal": price} for price in ("9.50", "80.00", "1200.00")]),
+    (protobuf(record("Sale", price="uint64")), [9, 80, 1200])], ids=["decimal", "uint64"])
+def test_amounts_compare_as_numbers_or_a_warning_has_the_query(line, schema, prices):
+    line.write(schema, *({"price": price} for price in prices))
+    warnings = line.append("-Xbatch.max.records=1")
+    if line.database:
+        assert warnings == [] and line.database.rows("SELECT count(*), max(price) FROM t WHERE price > 100") == [(1, 1200)]
+    else:
+        query, = re.findall("as text.*: price.*(SELECT .*)", "\n".join(warnings))
+        assert [list(row.values()) for row in line.ledger(query)] == [[1200]]
+        assert line.append() == []
+
+
+def test_a_few_odd_values_empty_no_column(line):
+    usual = {"name": "tea", "ms": 9, "ok": True, "tags": ["a"]}
+    line.send_json({"name": 7, "ms": "-", "ok": "?", "tags": 0}, *[usual] * 20, {"name": False, "ms": [], "ok": 2, "tags": "none"})
+    assert statements(line.warnings("--append")) == []
+    assert line.rows(", ".join(usual))[1:-1] == [usual | ({} if line.database else {"tags": '["a"]'})] * 20
+    assert line.column("ms + 1")[1] == 10
+
+
+def test_the_printed_statement_and_the_manual_fill_a_column_again(line):
+    old, new = (avro(record("shop.Sale", price=kind)) for kind in ("int", "double"))
+    line.write(old, {"price": 7})
+    line.append()
+    for price in 1.5, 2.5:      # each process says it
+        line.write(new, {"price": price})
+        statement, = statements(line.append())
+    assert line.column("price") == [7, None, None]
+    line.execute(statement)
+    line.execute(blocks("oncesink-tables.7", "When a field's type changes")[0].split("\n\n")[0 if line.database else 1])
+    line.write(new, {"price": 3.5})
+    assert line.append() == []
+    assert line.column("price") == [7, 1.5, 2.5, 3.5]
+
+
+@pytest.mark.parametrize("first, value, later", [
+    pytest.param(array("bytes"), [], [(array("string"), [text]) for text in ("ABC", "QUJD", "\\x414243")], id="array_of_bytes"),
+    pytest.param(array("int"), [], [(array("double"), [float(text)]) for text in ("1.5", "nan", "inf")], id="array_of_integers"),
+    pytest.param(record("Box", a="int"), {"a": 1}, [("string", "QUJD"), ("bytes", {"$bytes": "414243"})], id="column_of_json")])
+def test_values_stay_apart_in_a_column_for_another_type(line, first, value, later):
+    """The random test draws these only with some seeds."""
+    for kind, given in (first, value), *later:
+        line.write(avro(record("shop.Sale", f=kind)), {"f": given})
+    line.append("-Xbatch.max.records=1")
+    assert len({repr(row) for row in line.rows("f, kafka_raw")}) == 1 + len(later)
+
+
+def test_a_column_of_integers_is_widened_by_a_setting(line):
+    for kind, price in ("int", 7), ("double", 1.5):
+        line.write(avro(record("shop.Sale", price=kind)), {"price": price})
+        assert statements(line.append("-Xoutput.alter.columns=true")) == []
+    assert line.column("price") == [7, 1.5]
+
+
+def test_five_values_without_a_schema_bring_the_statement(line):
+    line.send_json({"code": 1})
+    line.run("--append")
+    line.send_json(*[{"code": "A"}] * 5)
+    for statement in statements(line.warnings("--append")):     # SQLite's column takes any value
+        line.execute(statement)
+    line.send_json({"code": "B"})
+    assert line.warnings("--append") == []
+    assert line.column("code")[-1] == "B"
+
+
+# ── change events ───────────────────────────────────────────────────────────────────────────────
+
+@pytest.mark.parametrize("key, ops, kept", [(("id",), "cud", None), (("id",), "dc", None), ((), "dc", "Bo")],
+                         ids=["last", "first", "without_key"])
+def test_a_delete_has_its_id(line, key, ops, kept):
+    events = [Table(key, name=TEXT).event(2, "Bo", op=op) for op in ops]
+    line.send_events(*events, (events[0][0], None))
+    assert line.warnings("--append", "-Xbatch.max.records=1") == []
+    assert line.rows("op, id, name") == [{"op": op, "id": 2, "name": kept if op == "d" else "Bo"} for op in ops] + [
+        {"op": None, "id": None, "name": None}]
+
+
+@pytest.mark.parametrize("setting", ["exclude=card", "include=id,name"])
+def test_change_events_become_rows_without_an_excluded_field(line, setting):
+    tables = [Table(key, name=TEXT, card=TEXT) for key in (("id",), ())]
+    line.send_events(*(table.event(2, "Bo", "made-up-4711", op=op) for table in tables for op in "cud"))
+    log = line.run("--append", f"-Xoutput.table.{setting}")
+    assert [tuple(row.values()) for row in line.rows("op, id, name, kafka_raw")] == [
+        (op, 2, None if n == 2 else "Bo", None) for n, op in enumerate("cudcud")]
+    stored = [log.encode(), *(file.read_bytes() for file in line.folder.iterdir())]
+    stored += [json.dumps(line.database.texts()).encode()] if line.database else []
+    assert not any(secret in each for each in stored for secret in (b"made-up-4711", b"made-up-4711".hex().encode()))
+
+
+def test_a_delete_does_not_bring_an_excluded_field_of_its_key(line):
+    line.send_events(Table(("id", "mail"), mail=TEXT).event(2, "bo@example.org", op="d"))
+    assert "mail, which is in the keys" in line.run("--append", "-Xoutput.table.exclude=mail", code=77)
+
+
+# ── headers ─────────────────────────────────────────────────────────────────────────────────────
+
+HEADERS = [("ce_type", b"Paid"), ("tag", b"a"), ("trace", b"\0\1"), ("tag", b"b"), ("empty", None)]
+
+
+@pytest.mark.parametrize("rules", [["--append"], ["-Xoutput.table.key=key"]], ids=["append", "upsert"])
+def test_headers_are_stored_as_the_manual_shows(line, rules):
+    """The first run creates the table without them."""
+    for n, setting in enumerate(["ignore", "store"]):
+        line.send((b'{"id":%d}' % n, b'{"id":%d}' % n, *HEADERS), *[(b'{"id":2}', b'{"id":2}')] * n)
+        assert line.warnings(*rules, f"-Xoutput.table.headers={setting}") == []
+    cells = (line.database.rows if line.database else line.ledger)("SELECT kafka_headers, kafka_headers ->> 'ce_type' AS type FROM t ORDER BY id")
+    cells = cells if line.database else [(text and json.loads(text), kind) for text, kind in map(dict.values, cells)]
+    assert cells == [(None, None), (json.loads(blocks("oncesink-tables.7", "Headers")[0]), "Paid"), (None, None)]
+
+
+def test_headers_are_left_out_with_one_warning(line):
+    line.send((None, b'{"a":1}', ("oncesink", b"1")))
+    assert line.warnings("--append") == []
+    line.send(*[(None, b'{"a":1}', ("token", b"made-up-4711"))] * 3)
+    warning, = line.warnings("--append", "-Xbatch.max.records=1")
+    assert "token" in warning and "output.table.headers = store" in warning and "made-up" not in warning
+    assert "kafka_headers" not in line.rows()[0]
+
+
+# ── tables of release 0.7 ───────────────────────────────────────────────────────────────────────
+
+# Release 0.7 has printed these statements, and written these rows, for the records of the next test.
+TABLES_OF_0_7 = [
+    'CREATE TABLE IF NOT EXISTS "t" ("kafka_topic" TEXT, "kafka_partition" INTEGER, "kafka_offset" INTEGER, "kafka_timestamp" INTEGER, '
+    '"kafka_key" ANY, "kafka_raw" ANY, "id" INTEGER, "ratio" ANY, "note" TEXT, "kafka_schema" TEXT, "kafka_headers" TEXT) STRICT',
+    'CREATE TABLE IF NOT EXISTS "t" ("kafka_topic" text, "kafka_partition" integer, "kafka_offset" bigint, "kafka_timestamp" bigint, '
+    '"kafka_key" bytea, "kafka_raw" bytea, "id" integer, "ratio" real, "note" text, "kafka_schema" text, "kafka_headers" text)']
+CELLS_OF_0_7 = "id, CAST(ratio AS text) AS ratio, note, kafka_schema, kafka_headers, kafka_raw IS NOT NULL AS has_raw"
+ROWS_OF_0_7 = [(1, "0.1", "ABC", "mine", "ours", False), (1, "0.1", "QUJD", "mine", "ours", False), (2, None, None, None, None, False),
+               (3, None, "x", None, None, True), (None, None, None, None, None, True)]
+
+
+def create_as_0_7(line, *columns_left_out):
+    if not line.database:
+        line.run("--append")    # for the ledger
+    line.execute(re.sub(rf', "({"|".join(columns_left_out)})" \w+', "", TABLES_OF_0_7[bool(line.database)]))
+
+
+@pytest.mark.parametrize("line, is_owner", [("sqlite", True), ("postgres", True), ("postgres", False)], indirect=["line"])
+def test_a_table_of_0_7_keeps_its_columns_and_values(line, is_owner):
+    """With fields that have the new columns' names, two types, a string that becomes bytes, headers, and a delete."""
+    def definition():
+        return (line.database.rows("SELECT attname, atttypid, col_description(attrelid, attnum) FROM pg_attribute WHERE attrelid = 't'::regclass "
+                                   "ORDER BY attnum") if line.database else line.ledger("SELECT sql FROM sqlite_schema WHERE name = 't'"))
+
+    create_as_0_7(line)
+    before = definition()
+    if not is_owner:
+        line.execute(f"CREATE ROLE {line.name} LOGIN PASSWORD 'p'; GRANT SELECT, INSERT ON t TO {line.name}; GRANT CREATE ON SCHEMA public TO {line.name}")
+        line.flags[-1] = "-Xoutput.database=" + line.database.address_for(f"{line.name}:p")
+    for name, kind, note in ("a.Made", "string", "ABC"), ("a.Sold", "bytes", {"$bytes": "414243"}):
+        schema = avro(record(name, id="int", ratio="float", note=kind, kafka_schema="string", kafka_headers="string"))
+        data, = line.confluent.encode(schema, [{"id": 1, "ratio": 0.1, "note": note, "kafka_schema": "mine", "kafka_headers": "ours"}])
+        line.send((None, data, ("ce_type", b"Paid")))
+    line.write(avro(record("a.Made", id="int")), {"id": 2})
+    warnings = line.append()
+    line.send_events(*(Table(note=TEXT).event(3, "x", op=op) for op in "cd"))
+    line.run("--append")
+    assert [tuple(row.values()) for row in line.rows(CELLS_OF_0_7)] == ROWS_OF_0_7 and definition() == before
+    assert statements(warnings) == [] and having("fill a new table", having("doesn't tell the types", warnings))
+
+
+def test_a_table_of_0_7_gets_a_later_field_kafka_schema_as_a_field(line):
+    create_as_0_7(line, "kafka_schema", "kafka_headers")
+    line.write(avro(record("a.Made", kafka_schema="string", kafka_headers="string")), {"kafka_schema": "mine", "kafka_headers": "ours"})
+    line.append()
+    assert line.rows("kafka_schema, kafka_headers, kafka_raw") == [{"kafka_schema": "mine", "kafka_headers": "ours", "kafka_raw": None}]
+
+
+def test_the_printed_statement_lets_a_table_of_0_7_tell_the_types(line):
+    made, sold = (avro(record(name, id="int", ratio="float", note="string")) for name in ("a.Made", "a.Sold"))
+    value = {"id": 1, "ratio": 0.5, "note": "x"}
+    create_as_0_7(line, "kafka_schema", "kafka_headers")
+    line.write(made, value, value)
+    assert line.append() == []
+    line.write(made, value)
+    line.write(sold, value, value)
+    statement, = statements(line.append())
+    assert "kafka_schema" not in line.rows()[0]
+    line.execute(statement)
+    line.write(made, value)
+    line.write(sold, value)
+    assert line.append() == []
+    assert line.column("kafka_schema") == [None] * 5 + ["a.Made", "a.Sold"]
