@@ -12,7 +12,7 @@
 struct members {
     yyjson_val *connector, *name, *db, *schema, *table, *snapshot, *ts_ms;
     yyjson_val *lsn, *sequence, *tx_id; /* PostgreSQL's */
-    yyjson_val *pos, *file;             /* MySQL's */
+    yyjson_val *pos, *file, *server_id; /* MySQL's */
 };
 
 static void members_take(struct members *members, const char *name, size_t size, yyjson_val *value)
@@ -42,6 +42,8 @@ static void members_take(struct members *members, const char *name, size_t size,
         members->sequence = value;
     } else if (IS("connector")) {
         members->connector = value;
+    } else if (IS("server_id")) {
+        members->server_id = value;
     }
 #undef IS
 }
@@ -153,6 +155,8 @@ static void source_read_log(struct change_source *source, const struct members *
     int64_t last_commit_lsn = 0;
 
     source->position.at.order = number_of(lsn > 0 ? members->lsn : members->pos);
+    source->file = file;
+    source->server_id = number_of(members->server_id);
     source->xid = (uint32_t)number_of(members->tx_id);
     if (sequence != NULL) {
         last_commit_lsn = number_at(sequence + strspn(sequence, "[\""));

@@ -20,8 +20,10 @@ struct change_source {
     const char *prefix; /* the connector's topic.prefix */
     const char *db, *schema, *table;
     enum change_snapshot snapshot;
-    int64_t time_ms; /* when the source made the change */
-    uint32_t xid;    /* PostgreSQL's txId, without its epoch */
+    int64_t time_ms;   /* when the source made the change */
+    uint32_t xid;      /* PostgreSQL's txId, without its epoch */
+    const char *file;  /* MySQL's binary log */
+    int64_t server_id; /* MySQL's */
     struct log_position position;
 
     /* A flattened event has none of these. */

@@ -387,6 +387,10 @@ const char *comparison_refusal(const struct comparison *comparison, bool deletes
     if (comparison->has_masked_key) {
         return "its key is masked or excluded";
     }
+    if (comparison->key_count == 0 && facts->is_mysql) {
+        return "it has no key that can be compared. Empty the copy's table, and let Debezium take "
+               "a blocking snapshot of it";
+    }
     if (comparison->key_count == 0 && (has_usual_key || facts->source_table->key.count > 0)) {
         return "the job finds its rows by a key that can't be compared: both tables need a unique "
                "index of NOT NULL columns that are compared";

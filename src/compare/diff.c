@@ -51,16 +51,27 @@ static void diff_reset(struct diff *diff)
     diff->candidates = NULL;
 }
 
+/* A repair from MySQL looks for the job's sessions, so its own must have another name. */
+struct postgres *diff_new_session(const struct diff *diff)
+{
+    struct postgres *copy = postgres_new(diff->config);
+
+    postgres_wait_with(copy, (struct patience){.timeout_ms = DIFF_ANSWER_MS});
+    if (diff->is_mysql) {
+        postgres_set_application_name(copy, "oncesink-recover");
+    }
+    return copy;
+}
+
 struct diff *diff_new(const struct config *config, const struct diff_options *options)
 {
     struct diff *diff = mem_zero(sizeof(*diff));
 
     diff->config = config;
     diff->options = *options;
-    diff->servers[IN_COPY] = postgres_new(config);
-    postgres_wait_with(diff->servers[IN_COPY], (struct patience){.timeout_ms = DIFF_ANSWER_MS});
     diff->is_mysql =
         config->source_database != NULL && config_address_is_mysql(config->source_database);
+    diff->servers[IN_COPY] = diff_new_session(diff);
     diff->kind = diff->is_mysql ? &DIFF_MYSQL : &DIFF_POSTGRES;
     diff->kind->init(diff);
     return diff;
@@ -72,6 +83,7 @@ void diff_free(struct diff *diff)
         diff_reset(diff);
         postgres_free(diff->servers[IN_COPY]);
         postgres_free(diff->servers[IN_SOURCE]);
+        postgres_free(diff->job_lock);
         mysql_client_free(diff->mysql);
         free(diff);
     }

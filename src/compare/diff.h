@@ -8,6 +8,9 @@
  *     diff_second_look   a row differs if it still has both (V1, the unchanged row)
  *     diff_repair        writes these rows
  *
+ * A repair from MySQL needs more (V13, the stopped job): diff_find_job_session and diff_lock_job
+ * before the first look, diff_check_writers behind it, and diff_look_again at the end.
+ *
  * A new list begins a new run. Trouble with one table goes into its `err`, and the others go on. A
  * call itself fails if a server can't be reached. Keys wait in unnamed files in $TMPDIR, so memory
  * doesn't grow with them. Main thread. */
@@ -92,7 +95,7 @@ struct diff_options {
 struct diff {
     const struct config *config;
     struct diff_options options;
-    bool is_mysql;             /* the source is MySQL or MariaDB, which no repair can use */
+    bool is_mysql;             /* the source is MySQL or MariaDB */
     struct diff_table *tables; /* by topic */
     size_t count;
     struct server_facts source; /* as diff_ask_source has last found it */
@@ -101,11 +104,13 @@ struct diff {
     bool is_caught_up;
     uint32_t highest_xid; /* of the events, for V10, the newer row; 0 = that rule doesn't apply */
     bool is_right_source; /* an event or the user has said so (V11, the right source) */
+    bool is_unproven_server; /* nothing shows that the events are from this MySQL: write no row */
 
     /* Private. */
     const struct diff_source *kind;
     struct postgres *servers[TABLE_SIDES];
     struct mysql_client *mysql; /* in place of servers[IN_SOURCE] */
+    struct postgres *job_lock;  /* the session of diff_lock_job; NULL = there is none */
     struct source_topics source_topics;
     bool uses_md5;
     bool has_stray_exclusion, has_unknown_exclusion; /* as in struct comparison_facts */
@@ -135,6 +140,11 @@ char *diff_event_row(const struct change *change);
 /* `row`: of diff_event_row. False also after an error. */
 bool diff_source_has_row(struct diff *diff, const char *row);
 
+/* MySQL's binary log has a change of rows at that place, by that server; 0 = by any. False also
+ * after an error, as without the privilege. */
+bool diff_source_has_event(struct diff *diff, const char *file, int64_t position,
+                           int64_t server_id);
+
 /* Adds the offsets up to which the copy has the job's rows, whether it is shared or not. */
 MUST_CHECK bool diff_ask_offsets(struct diff *diff, struct shared_offsets *offsets,
                                  struct err *err);
@@ -153,6 +163,21 @@ MUST_CHECK bool diff_second_look(struct diff *diff, struct err *err);
 
 /* Writes to each table that has no refusal. */
 MUST_CHECK bool diff_repair(struct diff *diff, struct err *err);
+
+/* Scans the tables that diff_repair has written to. One with a row that differs now gets `differs`,
+ * and one that can't be read `err`. */
+MUST_CHECK bool diff_look_again(struct diff *diff, struct err *err);
+
+/* ---- diff_job.c ---- */
+
+/* *pid_out: of a session of the job in the copy's database; 0 = there is none. */
+MUST_CHECK bool diff_find_job_session(struct diff *diff, int64_t *pid_out, struct err *err);
+
+/* Until diff_free, the job can neither start nor write. */
+MUST_CHECK bool diff_lock_job(struct diff *diff, struct err *err);
+
+/* ERR_DECISION: someone has written a candidate in the copy after the job's last batch. */
+MUST_CHECK bool diff_check_writers(struct diff *diff, struct err *err);
 
 /* The sum of a count for each kind. */
 static inline int64_t diff_total(const int64_t counts[DIFF_KINDS])

@@ -36,22 +36,31 @@ static bool guard_ask_names(struct diff *diff, const struct diff_table *table, c
     return ok || diff_wrap_error(IN_COPY, err);
 }
 
-static bool guard_find_newer_row(struct diff_guard *guard, struct diff *diff,
-                                 const struct diff_table *table, struct err *err)
+bool diff_find_newer_row(struct diff *diff, const struct diff_table *table, enum table_side side,
+                         const struct server_facts *server, uint32_t xid, bool *is_newer_out,
+                         struct err *err)
 {
     struct buffer room = {0};
     bool ok = diff_file_seek(diff->candidates, table->candidates.from, err);
 
-    for (int64_t i = 0; ok && !guard->has_newer_row && i < table->candidates.count; i++) {
+    *is_newer_out = false;
+    for (int64_t i = 0; ok && !*is_newer_out && i < table->candidates.count; i++) {
         struct candidate candidate;
 
         ok = diff_file_take(diff->candidates, &room, &candidate, err);
-        guard->has_newer_row =
-            ok && xid_is_newer(&diff->source, candidate.xmins[IN_SOURCE], diff->highest_xid);
+        *is_newer_out = ok && xid_is_newer(server, candidate.xmins[side], xid);
     }
     buffer_deinit(&room);
-    return ok && (!guard->has_newer_row ||
-                  guard_ask_names(diff, table, UNIQUE_COLUMNS_SQL, &guard->unique_columns, err));
+    return ok;
+}
+
+static bool guard_find_newer_row(struct diff_guard *guard, struct diff *diff,
+                                 const struct diff_table *table, struct err *err)
+{
+    return diff_find_newer_row(diff, table, IN_SOURCE, &diff->source, diff->highest_xid,
+                               &guard->has_newer_row, err) &&
+           (!guard->has_newer_row ||
+            guard_ask_names(diff, table, UNIQUE_COLUMNS_SQL, &guard->unique_columns, err));
 }
 
 bool diff_guard_init(struct diff_guard *guard, struct diff *diff, const struct diff_table *table,
@@ -132,7 +141,19 @@ void diff_guard_finish(const struct diff_guard *guard, const struct diff *diff,
     if (table->refusal != NULL) {
         return;
     }
-    if (lost > SMALL_LOSS_ROWS && lost > kept && !diff->is_right_source) {
+    if (lost > SMALL_LOSS_ROWS && lost > kept && !diff->is_right_source && diff->is_mysql) {
+        guard_withhold_all(table);
+        err_set(&table->err, ERR_DECISION, 0,
+                "not repaired, since it would lose %" PRId64 " of its %" PRId64 " rows. If %s is "
+                "the right source, repair this table once with --force",
+                lost, lost + kept, diff->source.name);
+    } else if (diff->is_unproven_server && table->candidates.count > 0) {
+        guard_withhold_all(table);
+        err_set(&table->err, ERR_DECISION, 0,
+                "not repaired, since no event shows that Debezium reads %s. Check that "
+                "source.database is no staging server. If it is right, repair with --force",
+                diff->source.name);
+    } else if (lost > SMALL_LOSS_ROWS && lost > kept && !diff->is_right_source) {
         guard_withhold_all(table);
         err_set(&table->err, ERR_DECISION, 0,
                 "not repaired, since it would lose %" PRId64 " of its %" PRId64 " rows, and no "

@@ -9,6 +9,7 @@
  *     diff_lookup.c       the two looks at them
  *     diff_guard.c        withholds those that aren't safe to write
  *     diff_repair.c       writes those that differ
+ *     diff_job.c          keeps the job out of a repair from MySQL
  *     diff_file.c         temporary files
  *
  * Main thread. */
@@ -60,6 +61,9 @@ MUST_CHECK bool diff_list_relations(struct diff *diff, size_t first, struct err 
 
 /* The table's events aren't from the `server` that source.database is. Returns false. */
 bool diff_refuse_connector(const struct diff_table *table, const char *server, struct err *err);
+
+/* For the copy's server. It doesn't connect. */
+struct postgres *diff_new_session(const struct diff *diff);
 
 /* Connects to both servers, unless that is done. */
 MUST_CHECK bool diff_reach(struct diff *diff, struct err *err);
@@ -156,7 +160,17 @@ enum diff_kind lookup_kind(const struct lookup *lookup, size_t index);
  * differs, else 'f'. */
 void lookup_columns(const struct lookup *lookup, size_t index, char *differs, size_t count);
 
+/* ---- diff_job.c ---- */
+
+/* ERR_FAILED: the lock of diff_lock_job is lost. */
+MUST_CHECK bool diff_check_job_lock(struct diff *diff, struct err *err);
+
 /* ---- diff_guard.c ---- */
+
+/* *is_newer_out: on that side, a candidate of the table was written after the transaction `xid`. */
+MUST_CHECK bool diff_find_newer_row(struct diff *diff, const struct diff_table *table,
+                                    enum table_side side, const struct server_facts *server,
+                                    uint32_t xid, bool *is_newer_out, struct err *err);
 
 /* Zero allows all rows. */
 struct diff_guard {

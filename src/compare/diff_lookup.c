@@ -2,6 +2,7 @@
  * judges those that have kept both (V1, the unchanged row). */
 #include "compare/diff_internal.h"
 
+#include "base/strbuf.h"
 #include "base/strlist.h"
 #include "base/text.h"
 #include "compare/verdict.h"
@@ -250,28 +251,29 @@ static bool table_look(struct diff *diff, struct diff_table *table, bool is_seco
     return ok;
 }
 
-static bool table_look_first(struct diff *diff, struct diff_table *table, struct err *err)
+/* Its candidates become those of a new scan, in `to`. */
+static bool table_scan(struct diff *diff, struct diff_table *table, FILE *to, struct err *err)
 {
     struct candidate_list list = {0};
     FILE *scanned = NULL;
     bool ok;
 
-    if (!diff_describe(diff, table, err)) {
-        return false;
-    }
-    if (table->not_compared != NULL) {
-        return true;
-    }
     if (table->comparison.key_count == 0) {
-        ok = diff_scan(diff, table, diff->candidates, &table->candidates, err);
+        ok = diff_scan(diff, table, to, &table->candidates, err);
     } else {
         ok = diff_file_open(&scanned, err) && diff_scan(diff, table, scanned, &list, err) &&
-             table_look(diff, table, false, scanned, list, diff->candidates, err);
+             table_look(diff, table, false, scanned, list, to, err);
         diff_file_close(scanned);
     }
     /* A rewrite moves rows into blocks that the scan has passed. */
     return ok && diff_check_unchanged(diff, table, IN_COPY, err) &&
            diff_check_unchanged(diff, table, IN_SOURCE, err);
+}
+
+static bool table_look_first(struct diff *diff, struct diff_table *table, struct err *err)
+{
+    return diff_describe(diff, table, err) &&
+           (table->not_compared != NULL || table_scan(diff, table, diff->candidates, err));
 }
 
 static bool table_look_second(struct diff *diff, struct diff_table *table, FILE *to,
@@ -327,5 +329,29 @@ bool diff_second_look(struct diff *diff, struct err *err)
     }
     diff_file_close(diff->candidates);
     diff->candidates = judged;
+    return ok;
+}
+
+bool diff_look_again(struct diff *diff, struct err *err)
+{
+    FILE *found = NULL;
+    bool ok = diff_reach(diff, err) && diff_file_open(&found, err);
+
+    for (size_t i = 0; ok && i < diff->count; i++) {
+        struct diff_table *table = &diff->tables[i];
+        char number[NUMBER_SIZE];
+
+        if (diff_total(table->written) + table->changed_meanwhile == 0) {
+            continue;
+        }
+        ok = table_scan(diff, table, found, &table->err) || diff_give_up(diff, table, err);
+        if (table->candidates.count > 0) {
+            strbuf_list(&table->differs, "; ", "after the repair, %s still %s",
+                        text_number(table->candidates.count, number),
+                        table->candidates.count == 1 ? "differs" : "differ");
+        }
+        table->candidates = (struct candidate_list){0};
+    }
+    diff_file_close(found);
     return ok;
 }

@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "mysql/mysql_client.h"
 
+#include <inttypes.h>
 #include <strings.h>
 
 enum { ANSWER_BYTES_MAX = 6 << 20, LOCK_TRIES = 3 };
@@ -22,6 +23,9 @@ enum {
     COLUMN_DENIED = 1143,
     NO_TABLE = 1146,
 };
+
+static const char FILE_LETTERS[] =
+    "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-";
 
 static const char UNNAMED[] =
     "no event has named its source table. The topic may be missing or empty: check input.topics. "
@@ -105,8 +109,9 @@ bool diff_mysql_run(struct diff *diff, char *sql, struct err *err)
     return ok;
 }
 
-/* A replica needn't be read-only. MySQL tells that only to a user with REPLICATION CLIENT. */
-static void my_source_ask_replica(struct diff *diff)
+/* A replica needn't be read-only. MySQL tells that only to a user with REPLICATION CLIENT. And a
+ * primary may be read-only, to stop the writes. True: it is a replica, or may well be one. */
+static bool my_source_ask_replica(struct diff *diff)
 {
     const char *sql =
         mysql_client_is_mariadb(diff->mysql)
@@ -114,9 +119,30 @@ static void my_source_ask_replica(struct diff *diff)
             : "SHOW REPLICA STATUS";
     struct err denied;
 
-    if (diff_mysql_run(diff, mem_text(sql), &denied) && mysql_client_row_count(diff->mysql) > 0) {
-        diff->source.is_replica = true;
+    if (!diff_mysql_run(diff, mem_text(sql), &denied)) {
+        return diff->source.is_replica;
     }
+    diff->source.is_replica |= mysql_client_row_count(diff->mysql) > 0;
+    return mysql_client_row_count(diff->mysql) > 0;
+}
+
+bool diff_source_has_event(struct diff *diff, const char *file, int64_t position, int64_t server_id)
+{
+    enum { POSITION = 1, TYPE, SERVER_ID };
+    const struct mysql_client *client = diff->mysql;
+    struct err ignored;
+
+    if (file[strspn(file, FILE_LETTERS)] != '\0' ||
+        !diff_mysql_run(
+            diff, mem_print("SHOW BINLOG EVENTS IN '%s' FROM %" PRId64 " LIMIT 1", file, position),
+            &ignored)) {
+        return false;
+    }
+    return mysql_client_row_count(client) == 1 &&
+           mysql_client_number(client, 0, POSITION) == position &&
+           (strstr(mysql_client_text(client, 0, TYPE), "_rows") != NULL ||
+            strcmp(mysql_client_text(client, 0, TYPE), "Transaction_payload") == 0) &&
+           (server_id == 0 || mysql_client_number(client, 0, SERVER_ID) == server_id);
 }
 
 /* ---- the job's tables ---- */
@@ -206,7 +232,13 @@ static bool my_source_finish_list(struct diff *diff, const struct server_facts *
     bool ok = true;
 
     (void)copy;
-    my_source_ask_replica(diff);
+    if (my_source_ask_replica(diff) && diff->options.is_for_repair) {
+        ok = err_set(err, ERR_DECISION, 0,
+                     "source.database is a replica or read-only, %s, so its rows may be older "
+                     "than the copy's. Name the primary for a repair. If this is the primary, "
+                     "grant the user REPLICATION CLIENT, so that it can show that",
+                     mysql_client_name(diff->mysql));
+    }
     for (size_t i = 0; ok && i < diff->count; i++) {
         struct diff_table *table = &diff->tables[i];
         const struct source_table *events = table->source_table;

@@ -104,20 +104,27 @@ static bool reading_refuse(struct reading *reading, const char *why, struct err 
     return false;
 }
 
-/* As mysql_select_note_label, if that part of the key is an enum. */
-static bool reading_note_label(struct reading *reading, int row, size_t part)
+/* As mysql_select_note_label, if that part of the key is an enum; as mysql_select_can_spell, if
+ * its copy is a uuid. */
+static bool reading_note_part(struct reading *reading, int row, size_t part)
 {
     const struct mysql_client *client = reading->diff->mysql;
     const struct comparison *comparison = &reading->table->comparison;
     struct mysql_table *table = &reading->table->mysql;
     struct mysql_column *column = &table->columns[reading->key->columns[part]];
 
-    for (size_t i = 0; column->kind == MYSQL_ENUM && i < comparison->key_count; i++) {
-        if (mysql_select_column(table, comparison, i) == column) {
-            return mysql_select_note_label(
-                column, mysql_client_text(client, row, (int)i),
-                mysql_client_number(client, row, (int)(comparison->count + part)));
+    for (size_t i = 0; i < comparison->key_count; i++) {
+        const char *text = mysql_client_text(client, row, (int)i);
+
+        if (mysql_select_column(table, comparison, i) != column) {
+            continue;
         }
+        if (column->kind == MYSQL_ENUM) {
+            return mysql_select_note_label(
+                column, text, mysql_client_number(client, row, (int)(comparison->count + part)));
+        }
+        return comparison->columns[i].columns[IN_COPY]->kind != COLUMN_UUID ||
+               column->kind == MYSQL_BYTES || mysql_select_can_spell(text);
     }
     return true;
 }
@@ -140,7 +147,7 @@ static bool reading_advance(struct reading *reading, struct err *err)
             position[i] =
                 mysql_client_value(client, row, (int)(table->comparison.count + i), &size);
             if (!mysql_select_can_find(&table->mysql.columns[key->columns[i]], position[i], size) ||
-                !reading_note_label(reading, row, i)) {
+                !reading_note_part(reading, row, i)) {
                 return reading_refuse(reading,
                                       "a key has a zero date, a control character, or a value "
                                       "that is invalid or ambiguous for its column",
@@ -265,34 +272,38 @@ bool diff_mysql_read_rows(struct diff *diff, struct diff_table *table, row_taker
 struct finding {
     const struct postgres *copy;
     struct lookup *lookup;
+    bool has_key_twice;
 };
 
 /* The key's bytes decide which candidate a row is. A hash of its values stands for its xmin. */
 static void finding_take(void *arg, size_t statement)
 {
-    enum { KEY, HASHES };
-    const struct finding *finding = arg;
+    enum { KEY, HASHES, VALUES };
+    struct finding *finding = arg;
     struct lookup *lookup = finding->lookup;
 
     (void)statement;
     for (int row = 0; row < postgres_row_count(finding->copy); row++) {
         const char *key = postgres_text(finding->copy, row, KEY);
         const char *hashes = postgres_text(finding->copy, row, HASHES);
+        const char *values = postgres_text(finding->copy, row, VALUES);
 
         for (size_t i = 0; i < lookup->count; i++) {
             if (strcmp(lookup->candidates[i].key, key) == 0) {
+                finding->has_key_twice |= lookup->versions[i][IN_SOURCE].is_there;
                 lookup->versions[i][IN_SOURCE] = (struct row_version){
                     .xmin = (uint32_t)hash_bytes(hashes, strlen(hashes)) | 1,
                     .is_there = true,
-                    .hashes = arena_copy(&lookup->texts, hashes, strlen(hashes))};
+                    .hashes = arena_copy(&lookup->texts, hashes, strlen(hashes)),
+                    .values = arena_copy(&lookup->texts, values, strlen(values))};
                 break;
             }
         }
     }
 }
 
-bool diff_mysql_look_up(struct diff *diff, const struct diff_table *table, struct lookup *lookup,
-                        struct err *err)
+static bool lookup_find(struct lookup *lookup, struct diff *diff, const struct diff_table *table,
+                        bool with_values, struct err *err)
 {
     const struct comparison *comparison = &table->comparison;
     const struct side_scan scan = diff_scan_of(diff, table, IN_SOURCE);
@@ -318,6 +329,10 @@ bool diff_mysql_look_up(struct diff *diff, const struct diff_table *table, struc
     side_scan_add_key(&scan, &outputs);
     strbuf_add(&outputs, ", ");
     side_scan_add_hashes(&scan, &outputs);
+    strbuf_add(&outputs, ", %s", with_values ? "" : "NULL");
+    if (with_values) {
+        side_scan_add_values(&scan, &outputs);
+    }
     ok = diff_mysql_run(
              diff, mysql_select(&table->mysql, comparison, strbuf_text(&where), PIECE_ROWS_MAX),
              err) &&
@@ -325,5 +340,21 @@ bool diff_mysql_look_up(struct diff *diff, const struct diff_table *table, struc
          piece_finish(diff, finding_take, &finding, err);
     buffer_deinit(&where);
     buffer_deinit(&outputs);
-    return ok;
+    return ok && (!finding.has_key_twice ||
+                  err_set(err, ERR_DECISION, 0,
+                          "two of its keys are spellings of one UUID, so the copy has one row for "
+                          "both. Give that column the type text in the copy"));
+}
+
+bool diff_mysql_look_up(struct diff *diff, const struct diff_table *table, struct lookup *lookup,
+                        struct err *err)
+{
+    return lookup_find(lookup, diff, table, false, err);
+}
+
+bool diff_mysql_read_values(struct diff *diff, const struct diff_table *table,
+                            struct lookup *lookup, struct err *err)
+{
+    assert(table->comparison.key_count > 0);
+    return lookup_find(lookup, diff, table, true, err);
 }

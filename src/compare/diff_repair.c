@@ -3,6 +3,8 @@
  *     lock the copy's table ─► look at the copy ─► look at the source, with its values ─► write
  *     (V6, the table's lock)   (V7, the check under the lock)                             ─► COMMIT
  *
+ * MySQL's values are read before the lock, since the copy's session parses them. No job runs then.
+ *
  * The job waits while the lock is held. So a transaction that takes long makes the next one
  * smaller, and one that meets a timeout is given up, and tried again with fewer rows. Rows that the
  * copy refuses are tried again after all others (V8, the refused repair). A row that is too large
@@ -120,6 +122,8 @@ static bool repair_txn_write(struct repair_txn *txn, struct err *err)
 {
     static const struct err GENERATED = {.kind = ERR_CONTENT,
                                          .text = "the copy generates the columns that differ"};
+    static const struct err HAS_NUL = {
+        .kind = ERR_CONTENT, .text = "a value has U+0000, which PostgreSQL can't store as it is"};
     const struct lookup *lookup = txn->lookup;
 
     for (size_t i = 0; i < lookup->count; i++) {
@@ -134,6 +138,11 @@ static bool repair_txn_write(struct repair_txn *txn, struct err *err)
                                      .hashes = lookup->versions[i][IN_SOURCE].hashes};
 
             if (repair_txn_op(txn, i) != op) {
+                continue;
+            }
+            if (txn->diff->is_mysql && row.values != NULL &&
+                strstr(row.values, MYSQL_NUL_STAND_IN) != NULL) {
+                repair_txn_refuse(txn, i, &HAS_NUL);
                 continue;
             }
             if (op == REPAIR_UPDATE && (row.changed = repair_txn_changed(txn, i)) == NULL) {
@@ -157,6 +166,11 @@ static bool repair_txn_read_source(struct repair_txn *txn, bool holds_lock, stru
     const struct side_scan source = diff_scan_of(txn->diff, txn->table, IN_SOURCE);
     struct lookup *lookup = txn->lookup;
 
+    if (txn->diff->is_mysql) {
+        return (diff_mysql_read_values(txn->diff, txn->table, lookup, err) ||
+                diff_wrap_error(IN_SOURCE, err)) &&
+               diff_check_unchanged(txn->diff, txn->table, IN_SOURCE, err);
+    }
     if (!side_scan_begin(source.postgres, false, err) ||
         (holds_lock &&
          !postgres_run(source.postgres, mem_text("SET LOCAL statement_timeout = '2s'"), err)) ||
@@ -214,6 +228,9 @@ static bool repair_txn_run(struct repair_txn *txn, int tries, struct err *err)
     if (txn->is_refused[0]) {
         return true;
     }
+    if (txn->diff->is_mysql && !repair_txn_read_source(txn, false, err)) {
+        return false;
+    }
     if (!repair_lock(&copy, err)) {
         return diff_wrap_error(IN_COPY, err);
     }
@@ -224,7 +241,8 @@ static bool repair_txn_run(struct repair_txn *txn, int tries, struct err *err)
     if (!lookup_read(txn->lookup, &copy, 0, err)) {
         return diff_wrap_error(IN_COPY, err);
     }
-    if (!repair_txn_read_source(txn, true, err)) {
+    if (txn->diff->is_mysql ? !diff_check_job_lock(txn->diff, err)
+                            : !repair_txn_read_source(txn, true, err)) {
         return false;
     }
     return ((txn->is_refused[0] || repair_txn_write(txn, err)) &&

@@ -4,8 +4,7 @@
  *     diff_mysql.c         MySQL and MariaDB: the server and its catalog
  *     diff_mysql_rows.c    … and its rows
  *
- * Only a source in PostgreSQL can be repaired from, so that code doesn't go through here. The
- * caller puts "the source" before an error, unless a call says otherwise. Main thread. */
+ * The caller puts "the source" before an error, unless a call says otherwise. Main thread. */
 #ifndef DIFF_SOURCE_H
 #define DIFF_SOURCE_H
 
@@ -84,5 +83,9 @@ MUST_CHECK bool diff_mysql_read_rows(struct diff *diff, struct diff_table *table
                                      void *arg, struct err *err);
 MUST_CHECK bool diff_mysql_look_up(struct diff *diff, const struct diff_table *table,
                                    struct lookup *lookup, struct err *err);
+
+/* As diff_mysql_look_up, with the rows' values, for diff_repair.c. */
+MUST_CHECK bool diff_mysql_read_values(struct diff *diff, const struct diff_table *table,
+                                       struct lookup *lookup, struct err *err);
 
 #endif

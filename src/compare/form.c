@@ -105,6 +105,13 @@ static const char SHORT_NUMBERS[] =
     "$$(\"(?:[^\"\\\\]|\\\\.)*\")|([,:]) +$$, $$\\1\\2$$, 'g') ELSE form END "
     "FROM (SELECT (@) COLLATE \"C\" OFFSET 0) given (form) OFFSET 0) whole (doc))";
 
+/* Each spelling that PostgreSQL reads. Any other value stays, and so differs from a uuid. */
+#define UUID_DIGITS "([0-9a-fA-F]{4}-?){7}[0-9a-fA-F]{4}"
+static const char UUID_TEXT[] = "CASE WHEN @ COLLATE \"C\" ~ '^(" UUID_DIGITS "|[{]" UUID_DIGITS
+                                "[}])$' THEN @::uuid::text ELSE @ END";
+static const char UUID_BYTES[] =
+    "CASE WHEN length(@) = 16 THEN encode(@, 'hex')::uuid::text ELSE @::text END";
+
 /* NULL patterns: the two types can't be compared. */
 struct forms {
     const char *copy, *source;
@@ -334,8 +341,12 @@ static struct forms forms_of_mysql(const struct column_pair *pair)
     if (copy->kind == COLUMN_JSON && (source->kind == COLUMN_JSON || source->kind == COLUMN_TEXT)) {
         return (struct forms){type_is(copy, "jsonb") ? PLAIN : DOCUMENT, DOCUMENT};
     }
-    if (source->kind == COLUMN_TEXT && (copy->kind == COLUMN_TEXT || copy->kind == COLUMN_UUID)) {
+    if (source->kind == COLUMN_TEXT && copy->kind == COLUMN_TEXT) {
         return (struct forms){PLAIN, PLAIN};
+    }
+    if (copy->kind == COLUMN_UUID &&
+        (source->kind == COLUMN_TEXT || source->kind == COLUMN_BYTES)) {
+        return (struct forms){PLAIN, source->kind == COLUMN_TEXT ? UUID_TEXT : UUID_BYTES};
     }
     if (source->kind == COLUMN_INTERVAL &&
         (copy->kind == COLUMN_INTERVAL ||
@@ -399,7 +410,8 @@ static bool conversion_is_reversible(const struct column_pair *pair, struct form
     if (forms.source == ROUNDED) {
         return precision != NULL && strtol(precision + 1, NULL, 10) <= DBL_DIG;
     }
-    return forms.copy == PLAIN && (forms.source == PLAIN || pair->copy->kind == COLUMN_BOOLEAN);
+    return forms.copy == PLAIN && (forms.source == PLAIN || pair->copy->kind == COLUMN_BOOLEAN ||
+                                   pair->copy->kind == COLUMN_UUID);
 }
 
 bool form_init(struct compared_column *compared, const struct column_pair *pair)
@@ -422,8 +434,9 @@ bool form_init(struct compared_column *compared, const struct column_pair *pair)
     }
     *compared = (struct compared_column){
         .columns = {pair->copy, source},
-        .value = is_converted ? form_of_column(forms.source, source, source->is_list)
-                              : value_of(pair, forms),
+        .value = is_converted && forms.source != DOCUMENT
+                     ? form_of_column(forms.source, source, source->is_list)
+                     : value_of(pair, forms),
         .is_respelled = is_converted && forms.copy != PLAIN,
         .can_be_key = !is_converted || conversion_is_reversible(pair, forms),
         .is_enum = {pair->is_enum[IN_COPY], pair->is_enum[IN_SOURCE]},
@@ -517,7 +530,8 @@ char *form_probe(const struct compared_column *compared, enum table_side side, c
                    ? NULL
                    : mem_print("%s::%s", form, column->cast);
     }
-    if (other->kind == COLUMN_TEXT) {
+    if (other->kind == COLUMN_TEXT ||
+        (column->kind == COLUMN_UUID && other->kind == COLUMN_BYTES)) {
         return form_probe_from_text(column, form);
     }
     if (other->kind == COLUMN_REAL && column->kind == COLUMN_REAL && !compared->is_plain) {

@@ -4,6 +4,7 @@
 
 #include "base/strbuf.h"
 
+#include <ctype.h>
 #include <fnmatch.h>
 
 enum { DATE_SIZE = 10, NUMBER_SIZE_MAX = 68, TIME_HOURS_MAX = 838 };
@@ -174,6 +175,66 @@ bool mysql_select_note_label(struct mysql_column *column, const char *label, int
     return column->labels[number] != NULL;
 }
 
+/* ---- a UUID that is a text or bytes ---- */
+
+enum { UUID_DIGITS = 32, SPELLED_SIZE = 37 };
+enum { UUID_HYPHENS = 1, UUID_CAPITALS = 2, UUID_SPELLINGS = 4 };
+
+/* Spells the UUID in `text` in that way. False: it has none, whatever its hyphens and braces. */
+static bool uuid_spell(const char *text, int spelling, char out[SPELLED_SIZE])
+{
+    size_t digits = 0;
+
+    for (; *text != '\0'; text++) {
+        if (strchr("-{}", *text) != NULL) {
+            continue;
+        }
+        if (!isxdigit((unsigned char)*text) || digits == UUID_DIGITS) {
+            return false;
+        }
+        if ((spelling & UUID_HYPHENS) != 0 && digits >= 8 && digits <= 20 && digits % 4 == 0) {
+            *out++ = '-';
+        }
+        *out++ = (char)((spelling & UUID_CAPITALS) != 0 ? toupper(*text) : tolower(*text));
+        digits++;
+    }
+    *out = '\0';
+    return digits == UUID_DIGITS;
+}
+
+bool mysql_select_can_spell(const char *text)
+{
+    char spelled[SPELLED_SIZE];
+
+    for (int spelling = 0; spelling < UUID_SPELLINGS; spelling++) {
+        if (!uuid_spell(text, spelling, spelled) || strcmp(spelled, text) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Adds the test for a key whose form is a UUID. False: it is none. */
+static bool select_add_uuid(const struct mysql_column *column, const char *form,
+                            struct buffer *where)
+{
+    char spelled[SPELLED_SIZE];
+
+    if (column->kind == MYSQL_UUID || column->kind == MYSQL_ENUM || !uuid_spell(form, 0, spelled)) {
+        return false;
+    }
+    if (column->kind == MYSQL_BYTES) {
+        strbuf_add(where, "= x'%s'", spelled);
+        return true;
+    }
+    for (int spelling = 0; spelling < UUID_SPELLINGS; spelling++) {
+        (void)uuid_spell(form, spelling, spelled);
+        strbuf_add(where, "%s'%s'", spelling == 0 ? "IN (" : ", ", spelled);
+    }
+    strbuf_add(where, ")");
+    return true;
+}
+
 /* ---- conditions ---- */
 
 /* `sign`: '<', '=' or '>'. For an enum, MySQL uses the index only with a list. */
@@ -244,10 +305,12 @@ void mysql_select_at(const struct mysql_table *table, const struct comparison *c
         int number = column_label_number(column, form);
 
         if (table_key_has(comparison->source_key, (size_t)(column - table->columns))) {
-            strbuf_list(where, between, "t.%s = ", column->sql_name);
+            strbuf_list(where, between, "t.%s ", column->sql_name);
             if (number > 0) {
-                strbuf_add(where, "%d", number);
-            } else {
+                strbuf_add(where, "= %d", number);
+            } else if (comparison->columns[i].columns[IN_COPY]->kind != COLUMN_UUID ||
+                       !select_add_uuid(column, form, where)) {
+                strbuf_add(where, "= ");
                 select_add_literal(column, form, where);
             }
             between = " AND ";

@@ -94,6 +94,10 @@ char *mysql_select(const struct mysql_table *table, const struct comparison *com
 /* False: no literal is sure to find this part of a position again. `text` may be NULL. */
 bool mysql_select_can_find(const struct mysql_column *column, const char *text, size_t size);
 
+/* Of a text whose copy is a uuid. False: mysql_select_at wouldn't find it. That tries a UUID with
+ * and without its hyphens, in small letters and in capitals. */
+bool mysql_select_can_spell(const char *text);
+
 /* Lets mysql_select_at ask for an enum's label by its number: in enum('a', 'A'), the index takes
  * 'A' for the first. False: the label has had another number, too. */
 bool mysql_select_note_label(struct mysql_column *column, const char *label, int64_t number);
@@ -116,6 +120,9 @@ void mysql_select_quote(const char *text, struct buffer *sql);
 struct known_losses {
     int64_t zero_dates, nul_values;
 };
+
+/* A value with U+0000 that the job can't store travels as this text, and a hash. */
+#define MYSQL_NUL_STAND_IN "U+0000 in "
 
 /* A column's values, as an array in PostgreSQL's binary form. */
 struct mysql_values {

@@ -88,7 +88,7 @@ static void values_put_text(const struct mysql_values *values, const char *text,
     } else if (values->replaces_nul && !(values->replaces_escapes && json_may_lose_member(text))) {
         values_put_replaced(values, text, size);
     } else { /* No copy has this value. Its stand-in must differ, too, and be valid JSON. */
-        strbuf_add(values->array, "\"U+0000 in %" PRIx64 "\"", hash_bytes(text, size));
+        strbuf_add(values->array, "\"" MYSQL_NUL_STAND_IN "%" PRIx64 "\"", hash_bytes(text, size));
     }
 }
 

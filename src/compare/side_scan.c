@@ -164,6 +164,15 @@ void side_scan_add_hashes(const struct side_scan *scan, struct buffer *sql)
     strbuf_add(sql, "], ' ')");
 }
 
+void side_scan_add_values(const struct side_scan *scan, struct buffer *sql)
+{
+    for (size_t i = 0; i < scan->comparison->count; i++) {
+        strbuf_add(sql, "%s(%s) COLLATE \"C\"", i == 0 ? "ARRAY[" : ", ",
+                   scan->comparison->columns[i].value);
+    }
+    strbuf_add(sql, "]::text");
+}
+
 char *side_scan_row_outputs(const struct side_scan *scan, const char *xmin, const char *tid)
 {
     const bool has_key = scan->comparison->key_count > 0;
@@ -295,9 +304,10 @@ bool side_scan_lookup(const struct side_scan *scan, const char *const *keys, siz
                is_deleted);
     side_scan_add_hashes(scan, &sql);
     strbuf_add(&sql, " AS hashes");
-    for (size_t i = 0; values_bytes > 0 && i < comparison->count; i++) {
-        strbuf_add(&sql, "%s(%s) COLLATE \"C\"%s", i == 0 ? ", ARRAY[" : ", ",
-                   comparison->columns[i].value, i + 1 == comparison->count ? "]::text AS v" : "");
+    if (values_bytes > 0) {
+        strbuf_add(&sql, ", ");
+        side_scan_add_values(scan, &sql);
+        strbuf_add(&sql, " AS v");
     }
     strbuf_add(&sql, " FROM (SELECT n, key::text[] FROM unnest(ARRAY[");
     for (size_t i = 0; i < count; i++) {

@@ -82,6 +82,7 @@ char *side_scan_row_outputs(const struct side_scan *scan, const char *xmin, cons
 
 void side_scan_add_key(const struct side_scan *scan, struct buffer *sql);
 void side_scan_add_hashes(const struct side_scan *scan, struct buffer *sql); /* LOOKUP_HASHES */
+void side_scan_add_values(const struct side_scan *scan, struct buffer *sql); /* LOOKUP_VALUES */
 
 /* ---- for repair.c; the caller frees the texts ---- */
 

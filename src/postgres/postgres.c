@@ -47,6 +47,7 @@ struct postgres *postgres_new(const struct config *config)
     struct postgres *postgres = mem_zero(sizeof(*postgres));
 
     postgres->config = config;
+    postgres->application_name = config->job_name;
     postgres->patience.timeout_ms = -1;
     return postgres;
 }
@@ -65,6 +66,11 @@ void postgres_free(struct postgres *postgres)
         postgres_disconnect(postgres);
         free(postgres);
     }
+}
+
+void postgres_set_application_name(struct postgres *postgres, const char *name)
+{
+    postgres->application_name = name;
 }
 
 void postgres_wait_with(struct postgres *postgres, struct patience patience)

@@ -30,6 +30,9 @@ struct postgres *postgres_new(const struct config *config);
 struct postgres *postgres_new_source(const struct config *config);
 void postgres_free(struct postgres *postgres); /* accepts NULL */
 
+/* For the next connection, in place of job.name. The address may override both. It is borrowed. */
+void postgres_set_application_name(struct postgres *postgres, const char *name);
+
 /* How each call waits from now on. It does the patience's other work meanwhile. */
 void postgres_wait_with(struct postgres *postgres, struct patience patience);
 

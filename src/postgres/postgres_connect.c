@@ -185,7 +185,7 @@ static PGconn *postgres_start(const struct postgres *postgres, const struct serv
 {
     const struct config *config = postgres->config;
     const char *const settings[][2] = {
-        {"fallback_application_name", config->job_name},
+        {"fallback_application_name", postgres->application_name},
         {"keepalives_idle", "10"},
         {"keepalives_interval", "5"},
         {"tcp_user_timeout", "30000"},

@@ -37,6 +37,7 @@ enum { POSTGRES_NAME_SIZE = 256 };
 struct postgres {
     const struct config *config;
     bool is_source; /* the address is source.database */
+    const char *application_name;
     struct patience patience;
     int64_t warn_ms; /* CLOCK_MONOTONIC: from when on the log may tell of a long wait again */
 

@@ -180,7 +180,9 @@ int cmd_repair(int argc, char **argv)
 {
     static const struct command_line_usage USAGE = {
         .doc = "Compares the job's tables with their source, source.database, and writes the rows "
-               "that differ. Works while source and job run.\vFILE is the job's settings.",
+               "that differ. With PostgreSQL as the source, it works while source and job run. "
+               "With MySQL "
+               "or MariaDB, the job must be stopped.\vFILE is the job's settings.",
         .takes = TAKES_TABLES | TAKES_REPAIR | TAKES_YES,
     };
 

@@ -66,12 +66,11 @@ bool compare_init(struct compare *compare, struct survey *survey, bool is_repair
             "MySQL or MariaDB. For another source, let Debezium take a new snapshot: see "
             "oncesink-drift(7)");
     }
-    if (compare->diff->is_mysql && is_repair) {
-        return err_set(
-            err, ERR_SETTINGS, 0,
-            "repair can't write safely from MySQL or MariaDB. Find the tables that differ "
-            "with %s, and let Debezium take a blocking snapshot of them: see oncesink-mysql(7)",
-            advice_command("compare").text);
+    if (compare->diff->is_mysql && survey->line.watch) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "repair can't write safely from MySQL or MariaDB while the job runs. Leave "
+                       "--watch out, or let Debezium take a blocking snapshot: see "
+                       "oncesink-mysql(7)");
     }
     if (compare->diff->is_mysql && config->source_excluded == NULL) {
         return err_set(
@@ -233,12 +232,24 @@ bool compare_judge(struct compare *compare, struct err *err)
         !diff_first_look(compare->diff, &has_candidates, err)) {
         return false;
     }
+    if (compare_needs_stopped_job(compare) && !diff_check_writers(compare->diff, err)) {
+        return false;
+    }
     /* The topics are asked for again, since a late event may have been its table's first. */
     return !has_candidates ||
            (compare_check_slot(compare, err) && compare_await_debezium(compare, err) &&
             compare_check_slot(compare, err) && compare_ask_topics(compare, err) &&
             compare_await_job(compare, err) && compare_count_records(compare, 1, err) &&
             diff_second_look(compare->diff, err));
+}
+
+/* Without an xmin in the source, only a new comparison tells whether the rows are right. */
+static bool compare_write(struct compare *compare, struct err *err)
+{
+    return diff_repair(compare->diff, err) &&
+           (!compare_needs_stopped_job(compare) ||
+            (diff_look_again(compare->diff, err) && compare_ask_topics(compare, err) &&
+             compare_check_read(compare, err)));
 }
 
 bool compare_run(struct survey *survey, bool is_repair, struct err *err)
@@ -252,8 +263,9 @@ bool compare_run(struct survey *survey, bool is_repair, struct err *err)
     ok = ok && diff_ask_source(compare.diff, err) && compare_ask_topics(&compare, err) &&
          compare_list(&compare, err) &&
          (survey->line.table_count > 0 || diff_list_others(compare.diff, &compare.others, err));
+    ok = ok && (!compare_needs_stopped_job(&compare) || compare_check_stopped(&compare, err));
     is_judged = ok && compare_judge(&compare, err);
-    ok = is_judged && (!survey->line.yes || diff_repair(compare.diff, err));
+    ok = is_judged && (!survey->line.yes || compare_write(&compare, err));
     if (is_judged) { /* also after an error: some rows may have been written */
         survey->code = compare_report(&compare);
     }

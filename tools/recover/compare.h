@@ -45,6 +45,12 @@ MUST_CHECK bool compare_init(struct compare *compare, struct survey *survey, boo
                              struct err *err);
 void compare_deinit(struct compare *compare);
 
+/* V13, the stopped job. */
+static inline bool compare_needs_stopped_job(const struct compare *compare)
+{
+    return compare->is_repair && compare->diff->is_mysql;
+}
+
 /* Asks Kafka for the job's topics. */
 MUST_CHECK bool compare_ask_topics(struct compare *compare, struct err *err);
 
@@ -73,6 +79,13 @@ MUST_CHECK bool compare_await_debezium(struct compare *compare, struct err *err)
 
 /* V4, the wait for the job. */
 MUST_CHECK bool compare_await_job(struct compare *compare, struct err *err);
+
+/* V13, the stopped job. With --yes, the job can't start until compare_deinit. ERR_TEMPORARY: it is
+ * running, or as compare_check_read. */
+MUST_CHECK bool compare_check_stopped(struct compare *compare, struct err *err);
+
+/* ERR_TEMPORARY: the job hasn't read all that its topics have now. */
+MUST_CHECK bool compare_check_read(struct compare *compare, struct err *err);
 
 /* Before the scan. A stale standby may equal a stale copy, so all tables are unproven unless it
  * replays a commit from after the source's facts were asked for. Returns at once for a primary. */

@@ -225,9 +225,8 @@ static void report_details(const struct compare *compare, const struct diff_tabl
     if (table->comparison.advice.size > 0) {
         char *all = mem_text(table->comparison.advice.at);
 
-        printf("The events have columns that the copy lacks. To get them, run this there, then "
-               "%s:\n",
-               compare->diff->is_mysql ? "take a blocking snapshot" : "repair");
+        puts("The events have columns that the copy lacks. To get them, run this there, then "
+             "repair:");
         for (char *rest = all, *line; (line = strsep(&rest, "\n")) != NULL && rest != NULL;) {
             report_print(line);
         }
@@ -258,10 +257,16 @@ static void report_others(const struct compare *compare)
         puts("The source is a replica, or read-only. If it has a primary, that may have newer "
              "rows.");
     }
-    if (compare->diff->is_mysql && report_count(compare->diff, VERDICT_DIFFERS) > 0) {
+    if (compare_needs_stopped_job(compare)) {
+        puts(compare->survey->line.yes
+                 ? "Late events may undo a repair, so compare again after the job's next start."
+                 : "Don't repair after the cut-over: that would undo the application's writes to "
+                   "the copy.");
+    } else if (compare->diff->is_mysql && report_count(compare->diff, VERDICT_DIFFERS) > 0) {
         fprintf(stderr, "oncesink-recover: the source was %s\n", compare->diff->source.name);
         puts("Rows also seem to differ if they come and go, if the connector is behind, or if it "
-             "reads another server. If they stay, see oncesink-mysql(7) for a blocking snapshot.");
+             "reads another server. If they stay, see oncesink-mysql(7) for a repair or a "
+             "blocking snapshot.");
     }
 }
 
@@ -454,6 +459,7 @@ int compare_report(struct compare *compare)
 {
     const struct diff *diff = compare->diff;
     const struct command_line *line = &compare->survey->line;
+    bool is_strict = line->strict;
     struct err none;
     int code = report_check_tables(compare, &none) ? 0 : command_line_failed(&none);
 
@@ -464,6 +470,8 @@ int compare_report(struct compare *compare)
             continue;
         }
         report_remember(compare, table);
+        is_strict |= diff->is_mysql && diff_total(table->written) > 0 &&
+                     verdict_of(table) == VERDICT_UNPROVEN;
         if (table->err.kind != ERR_NONE) {
             struct err err = table->err;
             char shown[TEXT_SHOWN_SIZE];
@@ -478,7 +486,7 @@ int compare_report(struct compare *compare)
         (!compare->is_repair || (code == 0 && (line->yes || line->strict)))) {
         code = EXIT_NOT_SO;
     }
-    if (code == 0 && line->strict && report_count(diff, VERDICT_UNPROVEN) > 0) {
+    if (code == 0 && is_strict && report_count(diff, VERDICT_UNPROVEN) > 0) {
         code = EXIT_UNPROVEN;
     }
     if (line->json) {

@@ -177,6 +177,11 @@ struct proof {
     /* The latest event that has a log position. After a restore that isn't the highest one. */
     struct source_position latest; /* with its record's time */
     char *latest_row;              /* of diff_event_row */
+
+    /* The latest streamed event of MySQL. A snapshot's position names no change. */
+    struct source_position streamed;
+    char *streamed_file; /* NULL = there is none */
+    int64_t streamed_server_id;
 };
 
 static void proof_note(void *arg, struct survey_partition *partition, const struct change *change)
@@ -196,6 +201,13 @@ static void proof_note(void *arg, struct survey_partition *partition, const stru
         proof->latest = at;
         free(proof->latest_row);
         proof->latest_row = diff_event_row(change);
+    }
+    if (source->file != NULL && !change->is_snapshot_read && source->snapshot == SNAPSHOT_NONE &&
+        !source_position_is_after(proof->streamed, source->position.at)) {
+        proof->streamed = source->position.at;
+        proof->streamed_server_id = source->server_id;
+        free(proof->streamed_file);
+        proof->streamed_file = mem_text(source->file);
     }
     /* The time counts, too: an event from before a restore may have a higher position. */
     if (!change->is_snapshot_read && at.order >= proof->looked.lsn &&
@@ -252,6 +264,26 @@ static bool proof_await(struct proof *proof, struct compare *compare, int64_t un
     return false;
 }
 
+/* An event of MySQL proves V9 by its time alone, which says nothing about the server. */
+static void proof_judge_server(const struct proof *proof, struct compare *compare)
+{
+    const struct command_line *line = &compare->survey->line;
+    struct diff *diff = compare->diff;
+
+    if (!diff->is_mysql) {
+        diff->is_right_source = line->force || diff->is_caught_up ||
+                                (line->deletes && proof->latest_row != NULL &&
+                                 diff_source_has_row(diff, proof->latest_row));
+        return;
+    }
+    diff->is_right_source = line->force;
+    diff->is_unproven_server =
+        compare->is_repair && !line->force &&
+        (proof->streamed_file == NULL ||
+         !diff_source_has_event(diff, proof->streamed_file, proof->streamed.order,
+                                proof->streamed_server_id));
+}
+
 /* The source's facts must be younger than the events that were read. */
 static bool proof_judge(const struct proof *proof, struct compare *compare, bool is_waived,
                         struct err *err)
@@ -268,9 +300,7 @@ static bool proof_judge(const struct proof *proof, struct compare *compare, bool
     }
     diff->is_caught_up = proof_holds(proof, diff);
     diff->highest_xid = diff->is_caught_up || is_waived ? 0 : proof->highest_xid;
-    diff->is_right_source = line->force || diff->is_caught_up ||
-                            (line->deletes && proof->latest_row != NULL &&
-                             diff_source_has_row(diff, proof->latest_row));
+    proof_judge_server(proof, compare);
     if (compare->is_repair && !diff->is_caught_up && !is_waived && proof_is_due(proof, diff)) {
         return err_set(
             err, ERR_TEMPORARY, 0,
@@ -292,7 +322,7 @@ static bool proof_judge(const struct proof *proof, struct compare *compare, bool
 bool compare_await_debezium(struct compare *compare, struct err *err)
 {
     const struct command_line *line = &compare->survey->line;
-    bool is_waived = line->force || line->wait_ms == 0;
+    bool is_waived = line->force || line->wait_ms == 0 || compare_needs_stopped_job(compare);
     int64_t until_ms = is_waived ? 0 : clock_monotonic_ms() + STALL_MS;
     struct proof proof = {.looked = compare->diff->source,
                           .needs_source_time = compare->diff->is_mysql,
@@ -303,6 +333,7 @@ bool compare_await_debezium(struct compare *compare, struct err *err)
 
     strlist_deinit(&proof.connectors);
     free(proof.latest_row);
+    free(proof.streamed_file);
     return ok;
 }
 
@@ -348,6 +379,40 @@ static bool compare_ask_lag(struct compare *compare, int64_t *lag_out,
     return ok;
 }
 
+#define STOP_STEPS                                                                                 \
+    "A repair from MySQL or MariaDB needs these steps: stop the writes in the source, let the "    \
+    "job catch up, stop the job, repair"
+
+bool compare_check_read(struct compare *compare, struct err *err)
+{
+    struct survey *survey = compare->survey;
+    const struct survey_partition *behind;
+    int64_t lag;
+
+    return survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) &&
+           survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err) &&
+           survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err) &&
+           compare_ask_lag(compare, &lag, &behind, err) &&
+           (behind == NULL ||
+            err_set(err, ERR_TEMPORARY, 0,
+                    "the job hasn't read all of '%s'[%" PRId32 "], and these events could undo a "
+                    "repair. " STOP_STEPS,
+                    behind->topic, behind->partition));
+}
+
+bool compare_check_stopped(struct compare *compare, struct err *err)
+{
+    int64_t pid = 0;
+
+    return diff_find_job_session(compare->diff, &pid, err) &&
+           (pid == 0 || err_set(err, ERR_TEMPORARY, 0,
+                                "the job is running: it has the session %" PRId64
+                                " in output.database. " STOP_STEPS,
+                                pid)) &&
+           (!compare->survey->line.yes || diff_lock_job(compare->diff, err)) &&
+           compare_check_read(compare, err);
+}
+
 bool compare_await_job(struct compare *compare, struct err *err)
 {
     struct survey *survey = compare->survey;
@@ -355,6 +420,9 @@ bool compare_await_job(struct compare *compare, struct err *err)
     int64_t moved_ms = clock_monotonic_ms();
     int64_t lag_before = INT64_MAX;
 
+    if (compare_needs_stopped_job(compare)) {
+        return compare_check_read(compare, err);
+    }
     if (!survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
         !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err)) {
         return false;

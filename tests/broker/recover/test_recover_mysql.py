@@ -60,6 +60,15 @@ class Shop(Drift):
                                         for topic, (key, value) in zip(topics, records.values(), strict=True)])
         self.run_job()
 
+    def write_a_batch(self, **source):
+        """So the test's own writes to the copy are older than the job's. `source`: members of the event's."""
+        key, value = self.event("batches", ["id"], ())
+        value["payload"]["source"].update(source)
+        self.source.run("CREATE TABLE IF NOT EXISTS batches (id varchar(9) PRIMARY KEY); "
+                        "INSERT IGNORE INTO batches VALUES ('1')")
+        self.copy.run("CREATE TABLE IF NOT EXISTS batches (id text PRIMARY KEY)")
+        self.publish({"batches": (key, value)})
+
     def compare(self, code):
         return {name.split(".")[1]: table for name, table in self.ask("compare", "--strict", code=code).items()}
 
@@ -79,7 +88,7 @@ def shop(topics, own_topics, tmp_path, name, mysql_source, database):
     made.service.close()
 
 
-def test_it_tells_rows_and_cascades_but_no_values_and_repair_refuses(shop, tmp_path):
+def test_it_tells_rows_and_cascades_but_no_values_and_watch_is_refused(shop, tmp_path):
     child = "CREATE TABLE c (id int PRIMARY KEY, p int {}); INSERT INTO c VALUES (1, 1), (2, 2);"
     shop.fill(PLAIN + child.format(", CONSTRAINT fk FOREIGN KEY (p) REFERENCES t (id) ON DELETE CASCADE"), PLAIN + child.format(""))
     shop.assert_equal()
@@ -96,9 +105,8 @@ def test_it_tells_rows_and_cascades_but_no_values_and_repair_refuses(shop, tmp_p
     assert f"the source was {shop.name} at 127.0.0.1:" in answer.complaint
     samples = prometheus_text.parse((tmp_path / "compare.prom").read_text())
     assert prometheus_text.value(samples, "oncesink_compare_exit_code", job_name=shop.name) == 2
-    for more in ((), ("--watch",)):
-        answer = shop.recover("repair", "--yes", *more)
-        assert answer.code == 78 and "blocking snapshot" in answer.complaint, answer
+    answer = shop.recover("repair", "--yes", "--watch")
+    assert answer.code == 78 and "blocking snapshot" in answer.complaint, answer
     try:
         shop.source.run("SET GLOBAL read_only = ON")
         assert shop.recover("compare", "--json").json()["replica"]
@@ -392,3 +400,142 @@ def test_flattened_events_work_with_the_printed_fields(shop):
     assert "missing or empty" in answer.complaint
     shop.publish({"t": ({"id": 1}, {**row, "__op": "u", "__db": shop.name, "__table": "t", "__source_ts_ms": 2 ** 42})})
     shop.assert_equal()
+
+
+# ── UUIDs ──
+
+UUID = "0190c1de-7a3b-4c5d-8e9f-a1b2c3d4e5f"     # without its last digit
+SPELLINGS = {"bare": ("char(32)", "replace({}, '-', '')"), "big": ("char(36) COLLATE utf8mb4_bin", "upper({})"),
+             "small": ("varchar(40)", "{}"), "bytes": ("binary(16)", "unhex(replace({}, '-', ''))")}
+
+
+def test_a_uuid_is_found_and_repaired_in_each_spelling(shop):
+    def rows(digits, spell="{}"):
+        return ", ".join(f"({spell}, {spell})".format(*[f"'{UUID}{digit}'"] * 2) for digit in digits)
+    shop.fill("".join(f"CREATE TABLE {name} (id {kind} PRIMARY KEY, v {kind}); INSERT INTO {name} VALUES {rows('abc', spell)};"
+                      for name, (kind, spell) in SPELLINGS.items()),
+              "".join(f"CREATE TABLE {name} (id uuid PRIMARY KEY, v uuid); INSERT INTO {name} VALUES {rows('abc')};" for name in SPELLINGS))
+    shop.assert_equal()
+    for name in SPELLINGS:
+        shop.copy.run(f"UPDATE {name} SET id = '{UUID}d' WHERE id = '{UUID}a'; UPDATE {name} SET v = '{UUID}e' WHERE id = '{UUID}b'")
+    assert {name: counts(table) for name, table in shop.compare(2).items()} == dict.fromkeys(SPELLINGS, (1, 1, 1))
+    shop.write_a_batch()
+    assert shop.recover("repair", "--yes", "--delete", "--force").code == 0
+    for name in SPELLINGS:
+        assert shop.copy.rows(f"SELECT id, v FROM {name} ORDER BY 1") == [(UUID + digit,) * 2 for digit in "abc"]
+
+
+def test_keys_that_no_look_finds_or_that_share_a_uuid_are_unproven(shop):
+    shop.fill(f"""CREATE TABLE odd (id varchar(40) PRIMARY KEY); INSERT INTO odd VALUES ('{{{UUID}a}}');
+                  CREATE TABLE two (id varchar(40) PRIMARY KEY, n int); INSERT INTO two VALUES ('{UUID}a', 1), (replace('{UUID}a', '-', ''), 2)""",
+              f"CREATE TABLE odd (id uuid PRIMARY KEY); CREATE TABLE two (id uuid PRIMARY KEY, n int); INSERT INTO two VALUES ('{UUID}a', 1)")
+    tables = shop.compare(77)
+    assert tables["odd"]["verdict"] == tables["two"]["verdict"] == "unproven" and "spellings of one UUID" in tables["two"]["error"]
+
+
+# ── repair ──
+
+DRIFT = "DELETE FROM t WHERE id = 2; UPDATE t SET v = 'new' WHERE id = 3; INSERT INTO t VALUES (9, 'nine')"
+BEFORE, AFTER = [(1, "secret-a"), (2, "secret-b"), (3, "secret-c")], [(1, "secret-a"), (3, "new"), (9, "nine")]
+
+
+@pytest.fixture
+def drifted(shop):
+    shop.fill(PLAIN)
+    shop.source.run(DRIFT)
+    shop.write_a_batch()
+    return shop
+
+
+def rows_of(shop):
+    return shop.copy.rows("SELECT id, v FROM t ORDER BY id")
+
+
+def assert_refused(shop, code, words, *more):
+    answer = shop.recover("repair", "--yes", "--delete", *more)
+    assert answer.code == code and words in answer.complaint and rows_of(shop) == BEFORE, answer
+
+
+def test_repair_shows_its_plan_and_ends_with_equal_tables(drifted):
+    answer = drifted.recover("repair", "--force")
+    assert answer.code == 0 and "1 to insert, 1 to update" in answer.text and "cut-over" in answer.text and rows_of(drifted) == BEFORE, answer
+    answer = drifted.recover("repair", "--force", "--yes")
+    assert answer.code == 2 and "after the repair, 1 still differs" in answer.text, answer
+    answer = drifted.recover("repair", "--force", "--yes", "--delete")
+    assert answer.code == 0 and "compare again" in answer.text and rows_of(drifted) == AFTER, answer
+    drifted.assert_equal()
+
+
+def test_repair_writes_each_type_as_it_is_compared(shop):
+    names = [name for name, (_, fitting, _) in TYPES.items() if fitting != "point" and "geo" not in fitting]
+    values = {name: list(TYPES[name][2]) for name in names}
+    shop.fill(f"CREATE TABLE t (id int PRIMARY KEY, {', '.join(f'c_{name} {TYPES[name][0]}' for name in names)}); INSERT INTO t VALUES " +
+              ", ".join(f"({n}, {', '.join(values[name][n % len(values[name])] for name in names)})" for n in range(4)),
+              f"CREATE TABLE t (id int PRIMARY KEY, {', '.join(f'c_{name} {TYPES[name][1]}' for name in names)}); INSERT INTO t VALUES (0), (1)")
+    shop.write_a_batch()
+    table = shop.ask("repair", "--yes", "--force", code=0)[f"{shop.name}.t"]
+    assert (table["updated"], table["inserted"]) == (2, 2)
+    shop.assert_equal()
+
+
+def test_repair_needs_a_stopped_job_that_has_read_all(drifted):
+    drifted.service.start()
+    drifted.copy.await_rows(f"SELECT count(*) > 0 FROM pg_stat_activity WHERE application_name = '{drifted.name}'", [(True,)])
+    assert_refused(drifted, 75, "the job is running", "--force")
+    drifted.service.stop()
+    drifted.copy.await_rows(f"SELECT count(*) > 0 FROM pg_stat_activity WHERE application_name = '{drifted.name}'", [(False,)])
+    drifted.produce("t", [drifted.event("t", ["id", "v"], ())])
+    assert_refused(drifted, 75, "stop the writes in the source, let the job catch up, stop the job, repair", "--force")
+
+
+def test_a_job_cannot_start_during_a_repair_and_a_kill_frees_it(drifted):
+    def waiting(name):
+        return f"SELECT count(*) > 0 FROM pg_stat_activity WHERE application_name = '{name}' AND wait_event_type = 'Lock'"
+    with drifted.copy.holding("LOCK TABLE t IN ROW EXCLUSIVE MODE"):
+        repair = drifted.start("repair", "--wait", 0, "--yes", "--delete", "--force")
+        drifted.copy.await_rows(waiting("oncesink-recover"), [(True,)])
+        drifted.produce("batches", [drifted.event("batches", ["id"], ())])
+        drifted.service.start("--until-end")
+        drifted.copy.await_rows(waiting(drifted.name), [(True,)])
+        repair.kill()
+    assert drifted.service.wait() == 0 and rows_of(drifted) == BEFORE
+    assert drifted.recover("repair", "--yes", "--delete", "--force").code == 0 and rows_of(drifted) == AFTER
+
+
+def test_only_the_server_of_the_events_is_taken_without_force(drifted):
+    assert_refused(drifted, 77, "no event shows that Debezium reads")
+    drifted.source.run(f"GRANT {'BINLOG MONITOR' if drifted.is_mariadb else 'REPLICATION SLAVE'} ON *.* TO {drifted.name}")
+    file = drifted.source.run("SHOW BINARY LOGS").splitlines()[-1].split("\t")[0]
+    _, position, _, server_id, *_ = [line.split("\t") for line in drifted.source.run(f"SHOW BINLOG EVENTS IN '{file}'").splitlines()
+                                     if "\tWrite_rows" in line][-1]
+    drifted.write_a_batch(ts_ms=2000, file=file, pos=int(position), server_id=int(server_id) + 1)
+    assert_refused(drifted, 77, "staging")
+    drifted.write_a_batch(ts_ms=3000, file=file, pos=int(position) + 1, server_id=int(server_id))
+    assert_refused(drifted, 77, "staging")
+    drifted.write_a_batch(ts_ms=4000, file=file, pos=int(position), server_id=int(server_id))
+    drifted.source.run("DELETE FROM t")
+    drifted.copy.run("INSERT INTO t SELECT generate_series(100, 300)")
+    drifted.write_a_batch()
+    assert "it would lose 204 of its 204 rows" in drifted.recover("repair", "--yes", "--delete").complaint
+    drifted.copy.run("DELETE FROM t WHERE id >= 100")
+    assert drifted.recover("repair", "--yes", "--delete").code == 0 and rows_of(drifted) == []
+
+
+def test_repair_does_not_undo_the_application_s_writes(drifted):
+    drifted.copy.run("INSERT INTO t VALUES (10, 'after the move')")
+    answer = drifted.recover("repair", "--yes", "--delete", "--force")
+    assert answer.code == 77 and "undo its writes" in answer.complaint and len(rows_of(drifted)) == 4, answer
+
+
+def test_a_mistyped_exclusion_stops_a_repair(drifted):
+    drifted.set(source__exclude__columns=f"{drifted.name}.t.w")
+    assert_refused(drifted, 77, "source.exclude.columns", "--force")
+
+
+def test_repair_names_the_rows_and_tables_that_it_leaves(shop):
+    tables = "CREATE TABLE t (id int PRIMARY KEY, v text); CREATE TABLE heap (id int);"
+    shop.fill(tables + r"INSERT INTO t VALUES (1, 'a\0b'), (2, 'b'); INSERT INTO heap VALUES (1)", tables)
+    shop.write_a_batch()
+    answer = shop.recover("repair", "--yes", "--force")
+    assert answer.code == 77 and "it has no key" in answer.text and "1 row refused, as (1): a value has U+0000" in answer.text, answer
+    assert rows_of(shop) == [(2, "b")] and shop.copy.rows("SELECT count(*) FROM heap") == [(0,)]
