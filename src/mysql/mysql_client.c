@@ -123,12 +123,16 @@ enum {
     MYSQL_IDLE_TIMEOUT = 4031,
 };
 
+/* Each libmariadb.so.3 exports this, for its plug-ins. The callback follows each read and write. */
+int ma_pvio_register_callback(my_bool adds, void (*callback)(int is_write, MYSQL *connection,
+                                                             const unsigned char *at, size_t size));
+
 /* clang-format off */
 #define LIBMARIADB_FUNCTIONS(X)                                                                    \
     X(mariadb_cancel) X(mariadb_connection) X(mysql_close) X(mysql_errno) X(mysql_error)           \
     X(mysql_fetch_lengths) X(mysql_fetch_row) X(mysql_field_count) X(mysql_free_result)            \
     X(mysql_get_ssl_cipher) X(mysql_init) X(mysql_options) X(mysql_query) X(mysql_real_connect)    \
-    X(mysql_use_result) X(mysql_warning_count)
+    X(mysql_use_result) X(mysql_warning_count) X(ma_pvio_register_callback)
 /* clang-format on */
 
 /* What we call of libmariadb. */
@@ -138,14 +142,37 @@ static struct {
     bool is_loaded;
 } lib;
 
+/* For ssl-mode=REQUIRED. In spite of SSL_ENFORCE, libmariadb would log in to a server without TLS.
+ * It refuses one if it has a fingerprint to check, even an empty one. But with a fingerprint, 3.4
+ * also verifies the certificate. The refusal comes before the first write, and the certificate
+ * after it. So a connection has the fingerprint only until then. */
+static void connection_drop_fingerprint(int is_write, MYSQL *connection, const unsigned char *at,
+                                        size_t size)
+{
+    (void)at;
+    (void)size;
+    /* The option also marks the connection as encrypted, and a plug-in then sends the bare
+     * password. So a plain connection must never get it. */
+    if (is_write && (connection->client_flag & CLIENT_SSL) != 0) {
+        lib.mysql_options(connection, MARIADB_OPT_TLS_PEER_FP, NULL);
+    }
+}
+
 /* It stays loaded until the process ends. */
 static bool libmariadb_load(struct err *err)
 {
-    void *file = lib.is_loaded ? NULL : dlopen("libmariadb.so.3", RTLD_NOW | RTLD_LOCAL);
+    void *file;
 
+    if (lib.is_loaded) {
+        return true;
+    }
+    file = dlopen("libmariadb.so.3", RTLD_NOW | RTLD_LOCAL);
     signal(SIGPIPE, SIG_IGN); /* its TLS writes to a broken connection without MSG_NOSIGNAL */
 #define FIND(name) &&library_find(file, #name, &lib.name)
-    lib.is_loaded = lib.is_loaded || (file != NULL LIBMARIADB_FUNCTIONS(FIND));
+    lib.is_loaded = file != NULL LIBMARIADB_FUNCTIONS(FIND);
+    if (lib.is_loaded) {
+        lib.ma_pvio_register_callback(true, connection_drop_fingerprint);
+    }
     return lib.is_loaded || err_set(err, ERR_SETTINGS, 0,
                                     "source.database needs libmariadb for MySQL: install the "
                                     "Debian package libmariadb3 (%s)",
@@ -344,9 +371,7 @@ static void connection_set_options(MYSQL *connection, const struct mysql_address
     if (verifies) {
         connection_set_authorities(connection, address->ca_file);
     } else if (encrypts) {
-        /* In spite of SSL_ENFORCE, libmariadb would log in to a server without TLS. It refuses
-         * one if it has a fingerprint to check, and an empty fingerprint fits each certificate. */
-        connection_set(connection, MARIADB_OPT_TLS_PEER_FP, "");
+        connection_set(connection, MARIADB_OPT_TLS_PEER_FP, ""); /* connection_drop_fingerprint */
     }
     free(plugins);
 }

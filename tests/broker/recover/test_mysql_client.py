@@ -1,12 +1,16 @@
 """src/mysql against real servers, through mysql_client.c: the log-in, TLS, the session and its limits."""
 
 import pathlib
+import re
 import subprocess
 
 import pytest
 
-from kafka import free_ports
+from full import FULL
+from kafka import cache_dir, free_ports
+from machine import CHECKOUT
 from mysql import MySQL
+from relay import relayed
 from service import environment_now, program, wait_until
 
 PASSWORD, WRONG = "hush@/%1", "hush2"
@@ -38,14 +42,54 @@ def ca(mysql):
     return mysql.authority.path("ca.crt")
 
 
+@pytest.fixture(params=["system", "archive"] if FULL else ["system"])
+def library(request):
+    """The environment that loads the system's libmariadb, or the one that tools/archive takes."""
+    if request.param == "system":
+        return {}
+    folder = cache_dir() / "libmariadb"
+    series, = re.findall(r'"mariadb-connector-c=(.*)"', (CHECKOUT / "tools/archive").read_text())
+    assert (folder / f"series-{series}").exists(), "run tools/setup full"
+    assert (folder / "lib/mariadb/libmariadb.so.3").exists()
+    return {"LD_LIBRARY_PATH": f"{folder}/lib/mariadb:{folder}/lib"}
+
+
+@pytest.fixture(scope="module")
+def named(mysql):
+    """A server whose certificate is for localhost. That of `mysql` is for 127.0.0.1."""
+    authority = mysql.authority
+    authority.issue("named", "localhost", "DNS:localhost")
+    with type(mysql)(f"--ssl-key={authority.path('named.key')}", f"--ssl-cert={authority.path('named.crt')}") as server:
+        yield server
+
+
+@pytest.fixture(scope="module")
+def plain(mysql):
+    with type(mysql)("--tls-version=" if isinstance(mysql, MySQL) else "--skip-ssl") as server:
+        yield server
+
+
+def by_name(address):
+    """libmariadb 3.4 checks less for 127.0.0.1."""
+    return address.replace("127.0.0.1", "localhost")
+
+
 @pytest.mark.parametrize("query", ["ssl-ca={ca}", "ssl-mode=REQUIRED", "ssl-mode=DISABLED"])
-def test_each_mode_logs_in_and_encrypts_as_it_says(shop, name, ca, query):
-    said = ask(shop.url(name, PASSWORD, query.format(ca=ca)), CIPHER)
-    assert said.startswith("Ssl_cipher|") and (said == "Ssl_cipher|\n") == ("DISABLED" in query)
+def test_each_mode_logs_in_by_address_and_by_name_and_encrypts_as_it_says(shop, named, name, ca, library, query):
+    other, query = named.create(name), query.format(ca=ca)
+    other.add_user(name, PASSWORD)
+    for address in shop.url(name, PASSWORD, query), by_name(other.url(name, PASSWORD, query)):
+        said = ask(address, CIPHER, **library)
+        assert said.startswith("Ssl_cipher|") and (said == "Ssl_cipher|\n") == ("DISABLED" in query)
 
 
-def test_the_systems_authorities_are_the_default(shop, name, ca):
-    assert "|TLS" in ask(shop.url(name, PASSWORD, ""), CIPHER, SSL_CERT_FILE=str(ca))
+def test_required_takes_a_certificate_of_another_name_and_an_unknown_authority(shop, name, library):
+    said = ask(by_name(shop.url(name, PASSWORD, "ssl-mode=REQUIRED")), CIPHER, "KILL connection_id()", CIPHER, **library)
+    assert said.count("Ssl_cipher|TLS") == 2
+
+
+def test_the_systems_authorities_are_the_default(shop, name, ca, library):
+    assert "|TLS" in ask(shop.url(name, PASSWORD, ""), CIPHER, SSL_CERT_FILE=str(ca), **library)
 
 
 def test_the_passwords_setting_wins_and_no_option_file_is_read(shop, name, tmp_path):
@@ -55,19 +99,28 @@ def test_the_passwords_setting_wins_and_no_option_file_is_read(shop, name, tmp_p
     assert "Access denied" in ask(shop.url(name), CIPHER, code=78, HOME=str(tmp_path))
 
 
-def test_a_wrong_certificate_is_refused_before_the_password_is_sent(shop, name, ca):
+def test_a_wrong_certificate_is_refused_before_the_password_is_sent(shop, named, name, ca, library):
     """A server that got this password would answer "Access denied"."""
-    for address in (shop.url(name, WRONG, ""), shop.url(name, WRONG, f"ssl-ca={ca.with_name('stranger.crt')}"),
-                    shop.url(name, WRONG, f"ssl-ca={ca}").replace("127.0.0.1", "localhost")):
-        assert "(error 2026). Name the host as its certificate does" in ask(address, CIPHER, code=78)
+    wrong_authorities = "", f"ssl-ca={ca.with_name('stranger.crt')}"
+    for address in (*(shop.url(name, WRONG, query) for query in wrong_authorities),
+                    *(by_name(named.admin.url(name, WRONG, query)) for query in wrong_authorities),
+                    by_name(shop.url(name, WRONG, f"ssl-ca={ca}"))):
+        assert "(error 2026). Name the host as its certificate does" in ask(address, CIPHER, code=78, **library)
     assert "ssl-ca: No such file" in ask(shop.url(name, WRONG, f"ssl-ca={ca}.gone"), CIPHER, code=78)
 
 
-def test_a_server_without_tls_gets_no_password(mysql, ca):
-    with type(mysql)("--tls-version=" if isinstance(mysql, MySQL) else "--skip-ssl") as plain:
-        for query in ("", f"ssl-ca={ca}", "ssl-mode=REQUIRED"):
-            assert "Turn on the server's TLS" in ask(plain.admin.url("root", WRONG, query), CIPHER, code=78)
-        assert "Access denied" in ask(plain.admin.url("root", WRONG), CIPHER, code=78)
+def test_a_server_without_tls_gets_no_password(plain, ca, library):
+    for query in ("", f"ssl-ca={ca}", "ssl-mode=REQUIRED"):
+        for address in plain.admin.url("root", WRONG, query), by_name(plain.admin.url("root", WRONG, query)):
+            assert "Turn on the server's TLS" in ask(address, CIPHER, code=78, **library)
+    assert "Access denied" in ask(plain.admin.url("root", WRONG), CIPHER, code=78, **library)
+
+
+@pytest.mark.parametrize("query", ["ssl-ca={ca}", "ssl-mode=REQUIRED"])
+def test_a_second_login_does_not_fall_back_to_plain_text(shop, plain, name, ca, library, query):
+    with relayed(shop.url(name, PASSWORD, query.format(ca=ca)), bytes, later_port=plain.port) as address:
+        first, _, second = ask(address, CIPHER, "KILL connection_id()", CIPHER, code=75, **library).splitlines()
+    assert "|TLS" in first and "Turn on the server's TLS" in second
 
 
 def test_a_wrong_database_is_a_wrong_setting_but_a_server_that_is_down_is_not(shop, name):
