@@ -4,12 +4,15 @@
  *     the log's start ……… ├── the sample ──┤── the later records ──┤
  *                                          the job's start         the log's end, after the lookup
  *
+ * If the old sink has stopped, the later records end at its group's offsets.
+ *
  * The consumers join no group, and the ledger is a scratch. */
 #include "check/check_brokers.h"
 
 #include "base/clock.h"
 #include "check/rehearsal.h"
 #include "kafka/client.h"
+#include "kafka/group_members.h"
 #include "kafka/group_offsets.h"
 #include "ledger/ledger_scratch.h"
 #include "parts/stage/batch_load.h"
@@ -102,6 +105,18 @@ static bool reading_end_at(struct reading *reading, const struct check *check,
     return ok;
 }
 
+/* `items` has room for each range. */
+static bool reading_ask_group(const struct reading *reading, const struct check *check,
+                              const char *group, struct group_offset *items, struct err *err)
+{
+    for (size_t i = 0; i < reading->batch.range_count; i++) {
+        items[i].topic = reading->listed[i].topic;
+        items[i].partition = reading->listed[i].partition;
+    }
+    return group_offsets_read(check->admin[SIDE_INPUTS], group, OFFSETS_AS_THEY_ARE, items,
+                              reading->batch.range_count, &check->patience, err);
+}
+
 /* Unlike the job's start, this accepts a group with members. */
 static bool reading_end_at_group(struct reading *reading, const struct check *check,
                                  struct err *err)
@@ -109,15 +124,9 @@ static bool reading_end_at_group(struct reading *reading, const struct check *ch
     const size_t count = reading->batch.range_count;
     const char *group = check->config->start_group;
     struct group_offset *items = mem_array(count, sizeof(*items));
-    bool ok;
+    bool ok = reading_ask_group(reading, check, group, items, err) &&
+              reading_list(reading, check, OFFSET_LOG_END, err);
 
-    for (size_t i = 0; i < count; i++) {
-        items[i].topic = reading->listed[i].topic;
-        items[i].partition = reading->listed[i].partition;
-    }
-    ok = group_offsets_read(check->admin[SIDE_INPUTS], group, OFFSETS_AS_THEY_ARE, items, count,
-                            &check->patience, err) &&
-         reading_list(reading, check, OFFSET_LOG_END, err);
     for (size_t i = 0; ok && i < count; i++) {
         reading->batch.ranges[i].until = items[i].offset;
         ok = items[i].offset <= reading->listed[i].offset ||
@@ -168,6 +177,28 @@ static bool reading_plan_sample(struct reading *reading, const struct check *che
     }
     reading_share_sample(reading);
     return true;
+}
+
+/* After the lookup: ends the ranges behind all records that the table may have. `listed` gets the
+ * logs' ends. A consumer commits when it leaves, so the offsets are read after the members. */
+static bool reading_plan_later(struct reading *reading, const struct check *check, struct err *err)
+{
+    const struct config *config = check->config;
+    struct group_offset *own = mem_array(reading->batch.range_count, sizeof(*own));
+    enum group_use use = GROUP_USE_UNKNOWN;
+    bool ok = config->start_group == NULL ||
+              (group_members_ask_use(check->admin[SIDE_INPUTS], config->start_group, true,
+                                     &check->patience, &use, err) &&
+               reading_ask_group(reading, check, config->group_id, own, err));
+    bool is_at_rest = use == GROUP_USE_EMPTY;
+
+    /* A job that has begun writes the later records itself. */
+    for (size_t i = 0; i < reading->batch.range_count; i++) {
+        is_at_rest &= own[i].offset < 0;
+    }
+    free(own);
+    return ok && (is_at_rest ? reading_end_at_group(reading, check, err)
+                             : reading_end_at(reading, check, OFFSET_LOG_END, err));
 }
 
 /* ---- records ---- */
@@ -305,8 +336,14 @@ static bool rows_check_rehearse(struct rows_check *it, const struct table_def *d
     struct batch_run run = {.batch = &reading->batch, .records = &reading->records};
     bool ok = output_table_preview(it->pipeline->table, &run, rehearsal_add, rehearsal, err) &&
               rehearsal_look_up(rehearsal, it->admin, err) &&
-              reading_end_at(reading, &it->check, OFFSET_LOG_END, err);
+              reading_plan_later(reading, &it->check, err);
+    const unsigned faults_before = it->check.faults;
+    bool has_unread = false; /* by the old sink, which has stopped */
 
+    for (size_t i = 0; ok && i < reading->batch.range_count; i++) {
+        has_unread |= reading->listed[i].offset > 0 &&
+                      reading->batch.ranges[i].until < reading->listed[i].offset;
+    }
     if (ok) {
         reading_begin(reading, it->follower);
         while (ok && reading->unread > 0 && rehearsal_needs_later(rehearsal)) {
@@ -317,6 +354,12 @@ static bool rows_check_rehearse(struct rows_check *it, const struct table_def *d
     }
     if (ok) {
         it->equal += rehearsal_report(rehearsal, &it->check);
+    }
+    if (has_unread && it->check.faults > faults_before) {
+        check_warn(
+            &it->check,
+            "the old sink has stopped, so only records before its offsets count. If it has failed "
+            "or was killed, its rows may be newer: let it run, stop it, and check again");
     }
     rehearsal_free(rehearsal);
     return ok;
@@ -434,7 +477,8 @@ static bool rows_check_all(struct rows_check *it, struct err *err)
     if (it->equal == 0) {
         return err_set(err, ERR_DECISION, 0,
                        "no row was checked. That needs records before input.start, whose rows the "
-                       "role may read and no later record changes");
+                       "role may read and no later record changes. If the keys keep changing, stop "
+                       "the old sink first");
     }
     if (unchecked > 0) {
         fprintf(check->out,

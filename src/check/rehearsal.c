@@ -400,25 +400,54 @@ void rehearsal_discard(void *arg, const struct change *change, const struct row 
 
 /* ---- the report ---- */
 
-/* `key`: the row's, for people. If fields are excluded, the table's values aren't shown: the old
- * sink may have written such a field into any column. */
+/* If fields are excluded, the table's values aren't shown: the old sink may have written such a
+ * field into any column. */
+static void rehearsal_add_values(const struct rehearsal *rehearsal, const struct lookup_cell *cell,
+                                 struct buffer *details)
+{
+    bool hides = rehearsal->settings->exclude != NULL || rehearsal->settings->include != NULL;
+    char shown[2][TEXT_SHOWN_SIZE];
+
+    strbuf_add(details, ": the job has %s, the table %s",
+               cell->want == LOOKUP_NOT_NULL ? "the default" : text_shown(cell->wanted, shown[0]),
+               hides ? "something else" : text_shown(cell->found, shown[1]));
+}
+
+/* `key`: the row's, for people. */
 static void rehearsal_note_cell(struct rehearsal *rehearsal, const struct expected *expected,
                                 size_t column, const char *key)
 {
     const struct lookup_cell *cell = &expected->row.cells[column];
     const char *name = rehearsal->def->columns[column].name;
-    bool hides = rehearsal->settings->exclude != NULL || rehearsal->settings->include != NULL;
-    char shown[2][TEXT_SHOWN_SIZE];
-    char *details = mem_print("%s: the job has %s, the table %s", key,
-                              cell->want == LOOKUP_NOT_NULL ? "the default"
-                                                            : text_shown(cell->wanted, shown[0]),
-                              hides ? "something else" : text_shown(cell->found, shown[1]));
+    struct buffer details = {0};
 
-    rehearsal_note(rehearsal, expected->place, details,
+    strbuf_add(&details, "%s", key);
+    rehearsal_add_values(rehearsal, cell, &details);
+    rehearsal_note(rehearsal, expected->place, details.at,
                    cell->want == LOOKUP_NULL
                        ? mem_print("the job would leave the filled column %s NULL", name)
                        : mem_print("the column %s differs", name));
-    free(details);
+    buffer_deinit(&details);
+}
+
+/* The finding for a row without a key that wasn't found. The caller frees it. */
+static char *rehearsal_name_nearest(const struct rehearsal *rehearsal, const struct lookup_row *row,
+                                    struct buffer *details)
+{
+    struct buffer names = {0};
+    char *text;
+
+    for (size_t c = 0; c < rehearsal->def->count; c++) {
+        if (row->cells[c].differs) {
+            strbuf_list(&names, ", ", "%s", rehearsal->def->columns[c].name);
+            strbuf_add(details, "; %s", rehearsal->def->columns[c].name);
+            rehearsal_add_values(rehearsal, &row->cells[c], details);
+        }
+    }
+    text = mem_print("no row equals the job's%s%s",
+                     names.size > 0 ? ": the nearest differs in " : "", strbuf_text(&names));
+    buffer_deinit(&names);
+    return text;
 }
 
 /* True: the table is as the job would have left it. Otherwise notes why not. */
@@ -441,7 +470,8 @@ static bool rehearsal_judge(struct rehearsal *rehearsal, const struct expected *
         strbuf_add(&details, ": %s", row->refusal);
         fault = mem_print("the column %s refuses a value", row->refuser->name);
     } else if (row->found == 0 && expected->presence == MUST_EXIST) {
-        fault = mem_text(row->key != NULL ? "a row is missing" : "no row equals the job's");
+        fault = row->key != NULL ? mem_text("a row is missing")
+                                 : rehearsal_name_nearest(rehearsal, row, &details);
     } else if (row->found > 0 && expected->presence == MUST_BE_GONE) {
         fault = mem_text("the table has a row that the job would have deleted");
     } else if (row->found > 1) {

@@ -5,18 +5,25 @@
  * different values as equal. */
 #include "postgres/postgres_lookup.h"
 
+#include "base/clock.h"
 #include "base/strbuf.h"
 
 #define BEGIN_READING                                                                              \
     "BEGIN READ ONLY; SET LOCAL extra_float_digits = 3; SET LOCAL jit = off; "                     \
-    "SELECT set_config('statement_timeout', '1min', true) "                                        \
+    "SELECT set_config('statement_timeout', '%d', true) "                                          \
     "WHERE current_setting('statement_timeout') = '0'"
+
+enum {
+    STATEMENT_MS = 60000,
+    NEAREST_MS = 10000, /* for one row's search; none begins after as much time for all */
+};
 
 struct lookup {
     struct postgres *postgres;
     const struct table_def *def;
     struct lookup_row *const *rows;
     size_t count;
+    int statement_ms; /* unless the session has a limit */
 };
 
 bool postgres_lookup_may_read(struct postgres *postgres, const struct table_def *def, bool *may_out,
@@ -122,12 +129,23 @@ static void lookup_add_texts(struct buffer *sql, const struct table_def *def, bo
 
 enum { ANSWER_ROW, ANSWER_COUNT, ANSWER_COLUMN, ANSWER_WANTED, ANSWER_FOUND };
 
+/* A row of the answer for each column in which s differs from f, or one without a column. */
+static void lookup_add_differences(struct buffer *sql, const struct table_def *def)
+{
+    strbuf_add(sql, " LEFT JOIN LATERAL unnest(");
+    lookup_add_texts(sql, def, false);
+    strbuf_add(sql, ", f.texts) WITH ORDINALITY d (wanted, found, place) "
+                    "ON d.wanted IS DISTINCT FROM d.found");
+}
+
+#define SELECT_DIFFERENCES                                                                         \
+    " SELECT s.n, f.count, d.place, quote_nullable(left(d.wanted, 200)), "                         \
+    "quote_nullable(left(d.found, 200)) FROM oncesink_rows s CROSS JOIN LATERAL "
+
 static void lookup_add_by_key(struct buffer *sql, const struct table_def *def,
                               const struct table_key *key)
 {
-    strbuf_add(sql, " SELECT s.n, f.count, d.place, quote_nullable(left(d.wanted, 200)), "
-                    "quote_nullable(left(d.found, 200)) FROM oncesink_rows s "
-                    "CROSS JOIN LATERAL (SELECT count(*) OVER (), ");
+    strbuf_add(sql, SELECT_DIFFERENCES "(SELECT count(*) OVER (), ");
     lookup_add_texts(sql, def, true);
     strbuf_add(sql, " AS texts FROM %s%s t WHERE true", def->postgres.has_children ? "ONLY " : "",
                def->name);
@@ -136,10 +154,38 @@ static void lookup_add_by_key(struct buffer *sql, const struct table_def *def,
 
         strbuf_add(sql, " AND t.%s %s s.c%zu", column->sql_name, column->equals, key->columns[i]);
     }
-    strbuf_add(sql, " LIMIT 1) f LEFT JOIN LATERAL unnest(");
-    lookup_add_texts(sql, def, false);
-    strbuf_add(sql, ", f.texts) WITH ORDINALITY d (wanted, found, place) "
-                    "ON d.wanted IS DISTINCT FROM d.found");
+    strbuf_add(sql, " LIMIT 1) f");
+    lookup_add_differences(sql, def);
+}
+
+/* For one row. The table's row must have at least one of its values. ORDER BY would take a lone 0
+ * for a column's number. */
+static void lookup_add_nearest(struct buffer *sql, const struct table_def *def,
+                               const struct lookup_cell *cells)
+{
+    struct buffer values = {0}; /* how many are equal */
+    struct buffer nulls = {0};  /* the same, for the other wants */
+
+    for (size_t c = 0; c < def->count; c++) {
+        const char *name = def->columns[c].sql_name;
+
+        if (cells[c].want == LOOKUP_VALUE) {
+            strbuf_add(&values, " + ((t.%s::text = s.c%zu::text COLLATE \"C\") IS TRUE)::int", name,
+                       c);
+        } else if (cells[c].want != LOOKUP_ANY) {
+            strbuf_add(&nulls, " + (t.%s::text IS %sNULL)::int", name,
+                       cells[c].want == LOOKUP_NULL ? "" : "NOT ");
+        }
+    }
+    strbuf_add(sql, SELECT_DIFFERENCES "(SELECT 0 AS count, ");
+    lookup_add_texts(sql, def, true);
+    strbuf_add(
+        sql,
+        " AS texts FROM (SELECT * FROM %s t WHERE 0%s > 0 ORDER BY 0 + 0%s%s DESC LIMIT 1) t) f",
+        def->name, strbuf_text(&values), strbuf_text(&values), strbuf_text(&nulls));
+    lookup_add_differences(sql, def);
+    buffer_deinit(&values);
+    buffer_deinit(&nulls);
 }
 
 /* The newest records have similar ids and times. Their bounds let PostgreSQL use an index, or at
@@ -215,7 +261,7 @@ static bool lookup_ask(struct lookup *lookup, const char *sql, const struct colu
 {
     struct postgres *postgres = lookup->postgres;
     struct buffer json = lookup_json(lookup, only);
-    bool ok = postgres_run(postgres, mem_text(BEGIN_READING), err) &&
+    bool ok = postgres_run(postgres, mem_print(BEGIN_READING, lookup->statement_ms), err) &&
               postgres_send_with(postgres, sql, POSTGRES_INFERRED, &json, 1, err) &&
               postgres_finish_rows(postgres, lookup_take, lookup, err);
 
@@ -244,7 +290,7 @@ static bool lookup_find_refused(struct lookup *lookup, struct err *err)
         }
         ok = err->kind == ERR_CONTENT;
         for (size_t n = 0; ok && n < lookup->count; n++) {
-            struct lookup one = {lookup->postgres, lookup->def, &lookup->rows[n], 1};
+            struct lookup one = {lookup->postgres, lookup->def, &lookup->rows[n], 1, STATEMENT_MS};
 
             if (lookup->rows[n]->refuser == NULL && !lookup_ask(&one, sql.at, column, err)) {
                 ok = err->kind == ERR_CONTENT;
@@ -257,10 +303,39 @@ static bool lookup_find_refused(struct lookup *lookup, struct err *err)
     return ok;
 }
 
+/* The search only explains a finding, so its time-out is no error. */
+static bool lookup_find_nearest(const struct lookup *lookup, struct err *err)
+{
+    const int64_t end_ms = clock_monotonic_ms() + NEAREST_MS;
+    bool ok = true;
+
+    for (size_t n = 0; ok && n < lookup->count && clock_monotonic_ms() < end_ms; n++) {
+        struct lookup one = {lookup->postgres, lookup->def, &lookup->rows[n], 1, NEAREST_MS};
+        struct buffer sql;
+
+        if (lookup->rows[n]->found > 0 || lookup->rows[n]->refuser != NULL) {
+            continue;
+        }
+        sql = lookup_begin_sql(lookup->def);
+        lookup_add_nearest(&sql, lookup->def, lookup->rows[n]->cells);
+        ok = lookup_ask(&one, sql.at, NULL, err);
+        buffer_deinit(&sql);
+    }
+    if (!ok && err->kind == ERR_TEMPORARY) {
+        postgres_disconnect(lookup->postgres);
+        return postgres_connect(lookup->postgres, err);
+    }
+    return ok;
+}
+
 bool postgres_lookup(struct postgres *postgres, const struct table_def *def,
                      struct lookup_row *const *rows, size_t count, struct err *err)
 {
-    struct lookup lookup = {.postgres = postgres, .def = def, .rows = rows, .count = count};
+    struct lookup lookup = {.postgres = postgres,
+                            .def = def,
+                            .rows = rows,
+                            .count = count,
+                            .statement_ms = STATEMENT_MS};
     struct buffer sql = lookup_begin_sql(def);
     bool ok;
 
@@ -274,6 +349,7 @@ bool postgres_lookup(struct postgres *postgres, const struct table_def *def,
         ok = lookup_find_refused(&lookup, err) && lookup_ask(&lookup, sql.at, NULL, err);
     }
     buffer_deinit(&sql);
+    ok = ok && (rows[0]->key != NULL || lookup_find_nearest(&lookup, err));
     if (!ok && err->kind == ERR_CONTENT) {
         err->kind = ERR_DECISION;
     }

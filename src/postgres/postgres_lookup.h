@@ -1,6 +1,9 @@
 /* Looks whether a table has certain rows, for --check=rows. Each statement has a read-only
  * transaction of its own, and gets the rows as one parameter. Its time limit is the session's
- * statement_timeout, or else a minute. Errors are those of postgres.h. Main thread. */
+ * statement_timeout, or else a minute. Errors are those of postgres.h. Main thread.
+ *
+ * A row without a key that isn't found is compared with the *nearest* row: the one with the most
+ * equal columns. Each takes a scan of the table, so that search gives up after some seconds. */
 #ifndef POSTGRES_LOOKUP_H
 #define POSTGRES_LOOKUP_H
 
@@ -19,7 +22,7 @@ struct lookup_cell {
     enum lookup_want want;
     struct bytes text; /* of LOOKUP_VALUE, as PostgreSQL reads it; borrowed */
 
-    /* The answer, if a key has found the row. The texts are the beginnings of SQL literals. */
+    /* Of the key's row, or the nearest one. The texts are the beginnings of SQL literals. */
     bool differs;
     char *wanted, *found;
 };

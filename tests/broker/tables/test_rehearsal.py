@@ -8,9 +8,12 @@ import pytest
 from manual import blocks
 from service import program
 from shared_sql import POD
+from sql_case import encoded
 
 ORDERS = """CREATE TABLE t (id int PRIMARY KEY, n int UNIQUE, at timestamptz, note varchar(5));
             INSERT INTO t VALUES (1, 11, '2026-03-01 10:00Z', 'new'), (2, 20, '2026-03-01 10:00Z', 'new');"""
+WAITING_LOOKUPS = """SELECT count(*) FROM pg_stat_activity WHERE datname = current_database()
+                     AND wait_event_type = 'Lock' AND query LIKE 'WITH oncesink_rows%'"""
 
 
 def order(number, n, **fields):
@@ -59,7 +62,7 @@ def test_a_right_table_has_no_finding_and_is_only_read(taker, database):
     pytest.param("", ["output.table=u", "output.create.tables=true"], "the table is missing", id="no table"),
     pytest.param("CREATE TABLE u (LIKE t INCLUDING ALL)", ["output.table=u"], "a row is missing (2)", id="wrong table"),
     pytest.param("", ["output.table.key=value", "output.table.key.fields=n"], "a row is missing (2)", id="wrong key"),
-    pytest.param("", ["output.table.key=none"], "no row equals the job's (3)", id="no key"),
+    pytest.param("", ["output.table.key=none"], "no row equals the job's: the nearest differs in n (1)", id="no key"),
     pytest.param("UPDATE t SET note = '***'", [], "id = 1: the job has 'new', the table '***'", id="MaskField"),
     pytest.param("ALTER TABLE t ADD shop text; UPDATE t SET shop = 'a'", ["output.table.upsert=merge"],
                  "leave the filled column shop NULL (2)", id="InsertField"),
@@ -108,17 +111,78 @@ def test_the_guide_shows_what_it_prints(taker):
     assert blocks("oncesink-jdbc.7", "Rehearse")[1] in said
 
 
-def test_a_row_that_changes_during_the_lookup_does_not_count(taker, database):
+def test_a_row_that_changes_during_the_lookup_does_not_count(taker, database, new_case):
     job = taker(ORDERS, RECORDS)
+    member = new_case({"in": 1}, **POD, **{"group.id": f"connect-{job.name}", "output.create.topics": "true"})
+    member.service.start()
+    member.service.await_log("are this process' now")
     with concurrent.futures.ThreadPoolExecutor() as pool:
         with database.holding("LOCK t IN ACCESS EXCLUSIVE MODE", then="UPDATE t SET n = 21 WHERE id = 2; INSERT INTO t VALUES (3)"):
             said = pool.submit(rehearse, job, 0)
-            database.await_rows("SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() "
-                                "AND wait_event_type = 'Lock' AND query LIKE 'WITH oncesink_rows%'", [(1,)])
+            database.await_rows(WAITING_LOOKUPS, [(1,)])
             job.feed(order(2, 21), order(3, 31))
         assert "rows equal: 1," in said.result() and "later records change (2)" in said.result()
     job.feed(order(1, 12))
-    assert "no row was checked" in rehearse(job, 77)
+    said = rehearse(job, 77)
+    assert "no row was checked" in said and "stop the old sink first" in said
+
+
+def test_busy_keys_are_judged_at_the_offsets_of_a_stopped_sink(taker, database):
+    job = taker(ORDERS, RECORDS)
+    job.feed(order(1, 12), order(2, 21), order(3, 31))
+    said = rehearse(job, 0)
+    assert "rows equal: 2, deleted: 1," in said and "later records" not in said and "killed" not in said
+    database.run("UPDATE t SET n = 12 WHERE id = 1")
+    said = rehearse(job, 77)
+    assert "the column n differs (1)" in said and "was killed" in said
+
+
+def test_a_sink_that_stops_during_the_lookup_may_have_written_up_to_its_new_offsets(taker, database, topics):
+    job = taker(ORDERS, RECORDS)
+    job.feed(order(2, 21), order(1, 12))
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        with database.holding("LOCK t IN ACCESS EXCLUSIVE MODE", then="UPDATE t SET n = 21 WHERE id = 2"):
+            said = pool.submit(rehearse, job, 0)
+            database.await_rows(WAITING_LOOKUPS, [(1,)])
+            topics("alter_group", group=f"connect-{job.name}", offsets={f"{job.name}-in": {0: 6}})
+        assert "rows equal: 1," in said.result() and "later records change (1)" in said.result()
+
+
+def test_rows_that_the_job_itself_has_changed_do_not_count(taker):
+    job = taker(ORDERS, RECORDS)
+    job.feed(order(2, 21))
+    job.until_end()
+    assert "later records change (1)" in rehearse(job, 0)
+
+
+def test_without_a_key_the_nearest_rows_name_the_columns(taker):
+    job = taker("""CREATE TABLE t (sensor int, degrees float8, at timestamp, note text);
+                   INSERT INTO t SELECT n, (n + 0.1)::real, ('2026-03-01 10:00:' || n)::timestamp FROM generate_series(0, 19) n;
+                   UPDATE t SET degrees = 7.1, at = at + '1h', note = 'a' WHERE sensor = 7""",
+                [(None, {"sensor": n, "degrees": n + 0.1, "at": f"2026-03-01T10:00:{n:02}"}) for n in range(20)]
+                + [(None, {"sensor": 50, "degrees": 50, "at": "2026-03-02T10:00:00"})])
+    said = rehearse(job, 77)
+    assert "the nearest differs in degrees (19)" in said and "no row equals the job's (1)" in said
+    assert "offset 0; degrees: the job has '0.1', the table '0.10000000149011612'\n" in said
+    assert "the nearest differs in at, note (1)" in said
+    said = rehearse(job, 77, "output.table.exclude=pin")
+    assert "differs in degrees" in said and "0.100" not in said
+
+
+def test_a_slow_search_for_the_nearest_row_leaves_the_finding_and_the_next_table(taker, database, topics):
+    """Only that search makes a text of the row that lies outside the sample's bounds."""
+    job = taker("", [(None, {"n": 1, "mood": "quick"})])
+    database.run(f"""CREATE TYPE mood AS ENUM ('quick', 'slow');
+                     CREATE FUNCTION mood_text(mood) RETURNS text LANGUAGE sql
+                         RETURN (SELECT concat($1) FROM pg_sleep(CASE $1 WHEN 'slow' THEN 60 ELSE 0 END));
+                     CREATE CAST (mood AS text) WITH FUNCTION mood_text;
+                     CREATE TABLE "{job.name}-in" AS SELECT 2 AS n, 'slow'::mood AS mood;
+                     CREATE TABLE "{job.name}-next" AS SELECT 1 AS n""")
+    topics("create_topics", topics={f"{job.name}-next": {"partitions": 1}})
+    topics("produce", records=[{"topic": f"{job.name}-next", "partition": 0, "value": encoded({"n": 1})}])
+    said = rehearse(job, 77, f"input.topics={job.name}-in,{job.name}-next", "output.table={topic}", "input.start=latest",
+                    f"output.database={database.address}?options=-cstatement_timeout%3D3000")
+    assert "no row equals the job's (1)" in said and "rows equal: 1," in said
 
 
 def test_without_a_key_each_record_needs_a_row_and_texts_stay_data(taker, database):
