@@ -97,6 +97,7 @@ static struct target *targets_add(struct targets *targets, const char *topic)
     struct target *target = mem_zero(sizeof(*target));
 
     target_name(target, targets, topic);
+    target->is_taken_over = targets->config->start_takeover;
     for (size_t i = 0; i < targets->count; i++) {
         const char *name = targets->items[i]->name;
 
@@ -427,10 +428,33 @@ static void target_warn_of_decimals(const struct target *target)
     free(first);
 }
 
+/* The job can't tell whose sink it has replaced. */
+static void target_warn_of_times(const struct target *target)
+{
+    struct buffer names = {0};
+
+    for (size_t i = 0; i < target->ddl.count; i++) {
+        const struct ddl_column *column = &target->ddl.columns[i];
+
+        if (column->kind >= FIELD_DATE && column->kind <= FIELD_ZONED_TIME && !column->is_part) {
+            strbuf_list(&names, ", ", "%s", column->name);
+        }
+    }
+    if (names.size > 0) {
+        warning_say(WARN_NEW_TIME_COLUMN, 0,
+                    "%s has new time columns: %s. Confluent's JDBC sink can't write Debezium's "
+                    "times into them. Before you hand back to that sink, give them its types",
+                    target->name, names.at);
+    }
+    buffer_deinit(&names);
+}
+
 void target_warn_of_new_columns(const struct target *target, const struct dialect *dialect)
 {
     if (dialect->is_ledger) {
         target_warn_of_decimals(target);
+    } else if (target->is_taken_over) {
+        target_warn_of_times(target);
     }
     for (size_t i = 0; i < target->ddl.count; i++) {
         if (target->ddl.columns[i].misses_default) {

@@ -35,6 +35,7 @@ struct target {
     char *sql_name;        /* in quotes, since it may be an SQL keyword */
     char *schema;          /* in quotes; NULL = none is named */
     struct strlist topics; /* that fill it */
+    bool is_taken_over;    /* from another sink: input.start.takeover */
     bool is_compacted;     /* the brokers say so of these topics; asked before any DDL */
     bool has_upsert; /* the ledger says that the job has written a row; false = not asked yet */
 
@@ -122,8 +123,8 @@ void target_begin_run(struct target *target);
 MUST_CHECK bool target_check_created(struct target *target, struct err *err);
 
 /* After the DDL has run: warns if column types were guessed, because Debezium's records had no
- * schema with their logical types. Also warns of a column that `misses_default`, and of decimals
- * that compare as text. */
+ * schema with their logical types. Also warns of a column that `misses_default`, of decimals
+ * that compare as text, and of time columns after a takeover. */
 void target_warn_of_new_columns(const struct target *target, const struct dialect *dialect);
 
 /* The schema cache to pass to change_read; NULL for a table of release 0.2. */

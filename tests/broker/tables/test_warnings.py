@@ -28,6 +28,8 @@ from sql_case import encoded
 ROWS = {found[1]: found.groups()[1:] for found in re.finditer(
     r'\[WARN_(\w+)\]\s*=\s*\{\s*"([^"]+)",\s*WARNING_(\w+)_METRIC,\s*WARNING_(\w+)\s*\}', (TOP / "src/table/warning.c").read_text())}
 
+BYTES_A = {"type": "struct", "fields": [{"field": "a", "type": "bytes"}]}
+
 # It comes only in the process that upgrades a ledger of release 0.3.
 ELSEWHERE = {"TWO_KEY_FORMS": ("ledger/test_output_table_releases.c", "keys_in_the_forms_of_both_releases_are_warned_of_once")}
 
@@ -156,6 +158,9 @@ DEFAULTS = Job({}, {
                            before=[(key, {"a": 1}) for key in "12"]),
     "NULL_AS_DEFAULT": Cause("@: a null became the default", "a int DEFAULT 1", value(a=None)),
     "PLACEHOLDER": Cause("@: .*placeholder for a large value, as each record", "a text", [(None, event("c", {"a": UNAVAILABLE}))]),
+    "BYTES_AS_TEXT": Cause("@: the column a is for text", "a text", value(schema=BYTES_A, payload={"a": "QUJD"})),
+    "SWAPPED_UUID": Cause("@: .*swapped parts", "a uuid",
+                          value(schema=BYTES_A, payload={"a": base64.b64encode(bytes.fromhex("1026babaccccd780956456b8c6560245")).decode()})),
     "CUT_TIME": Cause("@: .*keeps only a part of", "a date", value(a="2026-12-24T08:00:00")),
     "COLUMN_TOO_NARROW": Cause("@ can't take all values", f"{ID}, v int", [WIDE.event(2, 2)], [WIDE.event(3, 1 << 40)], before=[OLD]),
     "EMPTY_COLUMNS": Cause("columns of @ stay empty", "price int", value(name="x")),
@@ -208,6 +213,10 @@ JOBS = {
     "as a JDBC sink": Job(table(rules="jdbc", key="none") | CREATE, {
         "MISSED_DEFAULT": Cause("@: the new column b is NULL in the older rows", "a int", typed(a=(INT, 1), b=(INT | {"default": 5}, 1))),
         "KEPT_NULL": Cause("@: a null stays NULL", "a int", typed(a=(INT | {"default": 5}, None))),
+    }),
+    "takeover": Job(CREATE | {"input.start.takeover": "true"}, {
+        "NEW_TIME_COLUMN": Cause("@ has new time columns: paid[.]", "a int",
+                                 typed(a=(INT, 1), b=(INT, 1), paid=(INSTANT, "2026-12-24T10:00:00Z"))),
     }),
     "SQLite": Job(CREATE, in_ledger=True, earlier={}, causes={
         "TIME_SPELLING": Cause("@: .*another spelling of that time", "id int, at text PRIMARY KEY",
