@@ -436,7 +436,7 @@ bool job_run(const struct job_options *options, struct err *err)
                    runtime->identity->batch, runtime->incarnation,
                    job->active.phase == PHASE_IN_DOUBT ? ", a batch is in doubt" : "");
         status_ready(job);
-        ok = start_run(job, err) && runtime_commit_warnings(runtime, 0, err) && loop(job, err);
+        ok = start_run(job, err) && loop(job, err);
     }
     if (runtime->ledger != NULL) {
         ok = conclude(job, ok, err);

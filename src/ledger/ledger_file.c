@@ -86,7 +86,7 @@ static bool look_at_row(struct ledger *ledger, const char *job, struct local_led
         local->timeline.commits = sqlite3_column_int64(row, COMMITS);
         local->acknowledged = sqlite3_column_int64(row, ACKNOWLEDGED);
         local->timeline_batch = sqlite3_column_int64(row, TIMELINE_BATCH);
-        ok = strcmp(ledger_text(row, JOB), job) == 0 ||
+        ok = job == NULL || strcmp(ledger_text(row, JOB), job) == 0 ||
              ledger_refuse_job(ledger, ledger_text(row, JOB), job, err);
     }
     return ok;

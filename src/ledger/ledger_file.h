@@ -20,7 +20,7 @@ struct ledger_file {
 MUST_CHECK bool ledger_file_lock(const char *path, struct ledger_file *file, struct err *err);
 
 /* Only reads, also while the service runs. `checks`: all pages, and not only the ledger's own row.
- * Errors are those of ledger_open: the file is no ledger, or another job's. */
+ * Errors are those of ledger_open: the file is no ledger, or another job's. `job` may be NULL. */
 MUST_CHECK bool ledger_file_look(const char *path, const char *job, bool checks,
                                  struct local_ledger *local_out, struct err *err);
 

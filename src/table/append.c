@@ -113,7 +113,11 @@ void append_read_event(struct change *change, const struct table_def *def,
         change->row = change->before;
     } else if (yyjson_is_obj(change->key.json)) {
         change->row = change->key;
-        change->row.type = change->key.type != NULL ? change->key.type : change->before.type;
+        if (change->value_schema == 0 && !change->is_decoded) {
+            change->row.type = NULL; /* the inserts have filled the columns without types */
+        } else if (change->key.type == NULL) {
+            change->row.type = change->before.type;
+        }
     }
 }
 
@@ -137,6 +141,14 @@ bool append_add_columns(struct ddl *ddl, const struct table_def *def, const stru
     return lacks;
 }
 
+/* As after pg_dump --no-comments, or if the role could create the table, but not comment on it. */
+static bool table_has_lost_comment(const struct table_def *def)
+{
+    const struct column *column = table_def_column(def, "kafka_schema", strlen("kafka_schema"), 0);
+
+    return !def->dialect->is_ledger && column != NULL && !column->has_field;
+}
+
 /* kafka_raw has the name of a schema in Connect's envelope. */
 void append_warn_of_types(const struct table_def *def, const struct change *change, uint64_t *first)
 {
@@ -158,6 +170,9 @@ void append_warn_of_types(const struct table_def *def, const struct change *chan
     if (column != NULL) {
         column->has_comment = true;
         statement = ddl_statement(&ddl, def, def->name, def->dialect);
+    } else if (table_has_lost_comment(def)) {
+        statement =
+            mem_print("COMMENT ON COLUMN %s.kafka_schema IS '" DDL_RULES_0_8 "'", def->name);
     }
     warning_say(WARN_UNKNOWN_EVENT_TYPE, def->subject,
                 "%s doesn't tell the types of its events, and '%s' has several, such as %.200s. "

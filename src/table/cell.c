@@ -341,6 +341,31 @@ static void warn_of_scale(const struct table_def *def, struct column *column,
     }
 }
 
+/* For a cell that has a field of bytes. MySQL's uuid_to_bin(x, 1) moves the digit with a UUID's
+ * version, 1, to the front, and no event tells of that. */
+static void warn_of_bytes(const struct table_def *def, struct column *column,
+                          const struct cell *cell)
+{
+    enum { UUID_DIGITS = 32, VERSION_AT = 12, VARIANT_AT = 16 };
+    const char *text = cell->text.at;
+
+    if (column->kind == COLUMN_TEXT && !def->is_appended) {
+        warning_say(WARN_BYTES_AS_TEXT, column->subject,
+                    "%s: the column %s is for text, but its field has bytes, so it gets them in "
+                    "base64. Give the column a type for bytes, or make it a text in the source. "
+                    "Then fill the table again",
+                    def->name, column->name);
+    }
+    if (column->kind == COLUMN_UUID && cell->text.size == UUID_DIGITS && text[0] == '1' &&
+        strchr("89ab", text[VARIANT_AT]) != NULL && strchr("12345678", text[VERSION_AT]) == NULL) {
+        warning_say(WARN_SWAPPED_UUID, column->subject,
+                    "%s: the column %s gets 16 bytes that look like a UUID with swapped parts, as "
+                    "of uuid_to_bin(..., 1). They are stored in this order, so the application "
+                    "may know another UUID. If so, make the column bytea, and convert it later",
+                    def->name, column->name);
+    }
+}
+
 /* ---- a guessed type ---- */
 
 /* A column of numbers takes the string, and gives back another one. */
@@ -581,6 +606,9 @@ static OUT_OF_LINE const char *cell_convert(struct cell *cell, const struct cell
         }
     } else {
         cell_take_room(cell, KINDS[form]);
+    }
+    if (type != NULL && type->kind == FIELD_BYTES && !type->has_unusable_scale) {
+        warn_of_bytes(rules->def, column, cell);
     }
     return cell_check(cell, rules->def, column, in_key);
 }

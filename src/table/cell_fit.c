@@ -4,6 +4,7 @@
 #include "formats/json_writer.h"
 
 #include <float.h>
+#include <fnmatch.h>
 #include <math.h>
 #include <yyjson.h>
 
@@ -218,6 +219,47 @@ static bool json_fits_postgres(yyjson_val *json, int depth)
                json_fits_postgres(yyjson_obj_iter_get_val(name), depth + 1);
     }
     return fits && !object_repeats_name(json);
+}
+
+/* ---- a column for another type of the schema ---- */
+
+/* PostgreSQL also takes "now", and reads 01/02/2026 by its settings. */
+static bool text_suits(const struct column *column, const char *text)
+{
+    enum { UUID_LETTERS = 36, YEAR_SIZE = 4 };
+
+    if (column->kind == COLUMN_UUID) {
+        return strlen(text) == UUID_LETTERS && text[8] == '-' && text[13] == '-' &&
+               text[18] == '-' && text[23] == '-' &&
+               strspn(text, "0123456789abcdefABCDEF-") == UUID_LETTERS;
+    }
+    return column->kind == COLUMN_TIME
+               ? fnmatch("[0-2][0-9]:[0-5][0-9]*", text, 0) == 0
+               : strspn(text, "0123456789") == YEAR_SIZE && text[YEAR_SIZE] == '-';
+}
+
+bool cell_fit_is_for_other_type(const struct column *column, struct field field)
+{
+    static const enum field_kind KINDS[COLUMN_UUID + 1] = {[COLUMN_DATE] = FIELD_DATE,
+                                                           [COLUMN_TIME] = FIELD_TIME,
+                                                           [COLUMN_TIMESTAMP] = FIELD_TIMESTAMP,
+                                                           [COLUMN_INSTANT] = FIELD_INSTANT,
+                                                           [COLUMN_UUID] = FIELD_UUID};
+    const struct field_type *type = column->is_list ? field_type_item(field.type) : field.type;
+    const enum field_kind kind = type == NULL ? FIELD_ANY : type->kind;
+
+    if (column->kind >= COLUMN_INTEGER && column->kind <= COLUMN_DECIMAL) {
+        return kind >= FIELD_DATE && kind <= FIELD_DURATION; /* the number has no unit */
+    }
+    if (column->kind == COLUMN_BYTES) {
+        return column->is_list && kind == FIELD_TEXT;
+    }
+    if (kind == FIELD_ANY || KINDS[column->kind] == FIELD_ANY || kind == KINDS[column->kind] ||
+        (column->kind == COLUMN_TIME && kind == FIELD_ZONED_TIME)) {
+        return false;
+    }
+    return kind != FIELD_TEXT || !yyjson_is_str(field.json) ||
+           !text_suits(column, yyjson_get_str(field.json));
 }
 
 /* ---- the two databases; `kind` is from the field's schema ---- */

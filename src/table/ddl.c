@@ -531,7 +531,7 @@ char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const ch
             strbuf_add(&list, " DEFAULT %s", column->default_expr);
         }
         if (column->has_comment && !dialect->is_ledger) {
-            strbuf_add(&comment, "; COMMENT ON COLUMN %s.%s IS '" DDL_RULES_0_8 "'", name, quoted);
+            strbuf_add(&comment, DDL_COMMENT "%s.%s IS '" DDL_RULES_0_8 "'", name, quoted);
         }
         if (is_known && column->is_key) {
             strbuf_list(&key, ", ", "%s", quoted);

@@ -14,6 +14,7 @@
 
 /* The comment of a column, for compat_names_events. Tables have this text: never change it. */
 #define DDL_RULES_0_8 "oncesink: rules of 0.8"
+#define DDL_COMMENT   "; COMMENT ON COLUMN " /* begins the last statement, in PostgreSQL */
 
 /* What a JSON value is. */
 enum ddl_class { DDL_TEXT, DDL_NUMBER, DDL_BOOLEAN, DDL_STRUCT, DDL_CLASSES };

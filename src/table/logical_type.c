@@ -1,5 +1,6 @@
 #include "table/logical_type.h"
 
+#include "base/strbuf.h"
 #include "change/change.h"
 #include "formats/avro_decimal.h"
 #include "formats/json_writer.h"
@@ -183,6 +184,20 @@ static enum logical_form put_document(struct conversion *conversion, yyjson_val 
 
 /* ---- any type ---- */
 
+/* PostgreSQL reads a UUID without its hyphens, too. */
+static enum logical_form put_uuid(yyjson_val *json, struct buffer *out)
+{
+    enum { UUID_BYTES = 16 };
+    struct buffer bytes = {0};
+    bool is_uuid = read_bytes(json, &bytes) && bytes.size == UUID_BYTES;
+
+    for (size_t i = 0; is_uuid && i < UUID_BYTES; i++) {
+        strbuf_add(out, "%02x", (unsigned char)bytes.at[i]);
+    }
+    buffer_deinit(&bytes);
+    return is_uuid ? LOGICAL_TEXT : LOGICAL_SAME;
+}
+
 /* With include.unknown.datatypes, Debezium sends a value of a type that it doesn't know, such as a
  * composite type, as the bytes of its text. */
 static enum logical_form put_bytes(const struct conversion *conversion, yyjson_val *json,
@@ -233,7 +248,8 @@ enum logical_form logical_type_put(struct conversion *conversion, const struct f
     case FIELD_GEOMETRY:
         return logical_type_put_geometry(conversion, json, out);
     case FIELD_BYTES:
-        return put_bytes(conversion, json, out);
+        return conversion->kind == COLUMN_UUID ? put_uuid(json, out)
+                                               : put_bytes(conversion, json, out);
     case FIELD_ANY:
     case FIELD_BOOLEAN:
     case FIELD_INT16:

@@ -11,6 +11,7 @@
  *     an object        box, circle, sparsevec … its text: <(1,2),3>
  *     a map            hstore                   its pairs
  *     bytes            bytea, BLOB              the bytes
+ *                      uuid                     the UUID, if they are 16
  *                      of an unknown type       from Debezium: the text in these bytes
  *
  * All other values stay as the JSON has them. Any thread. */

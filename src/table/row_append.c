@@ -19,6 +19,7 @@ struct appending {
     bool may_exclude;        /* so kafka_raw must stay empty */
     size_t fields;           /* that have found a column */
     bool has_op;             /* a column has got the change event's `op` */
+    bool hides_op;           /* … or the row's own field of that name */
     bool has_value;          /* one of them isn't null */
     int64_t size;            /* of their cells, in PostgreSQL's page */
     const char *field, *why; /* the reason for kafka_raw; NULL = there is none */
@@ -38,7 +39,7 @@ static void appending_warn_of_raw(struct appending *appending, uint64_t subject,
 
     appending_need_raw(appending, field, why);
     if (!appending->may_exclude && def->parts[FROM_RAW] != NULL) {
-        warning_say(WARN_RAW_VALUE, subject,
+        warning_say(WARN_RAW_VALUE, subject ^ warning_subject(why),
                     "%s: %.*s: %s. The column kafka_raw has the whole value of such a record",
                     def->name, err_fit(field, 100), field, why);
     }
@@ -106,15 +107,23 @@ static bool array_refuses(const struct table_def *def, const struct column *colu
 static enum cell_fit appending_fill_cell(struct appending *appending, struct cell *cell,
                                          struct column *column, struct field field)
 {
+    static const struct field_type BYTES = {.kind = FIELD_BYTES};
     const struct cell_rules *rules = &appending->builder->rules;
     enum cell_fit fit;
 
+    if (compat_names_events(rules->def) && cell_fit_is_for_other_type(column, field)) {
+        return FIT_NONE;
+    }
     if (column->kind == COLUMN_ANY && field.type == NULL && !yyjson_is_ctn(field.json) &&
         !rules->change->is_debezium) {
         cell_take_scalar(cell, field.json); /* as cell_fill does, after many questions */
     } else if (!cell_fill_evolved(cell, rules, column, field) &&
                cell_fill(cell, rules, column, false, field) != NULL) {
         return FIT_NONE;
+    }
+    if (cell->kind == CELL_BYTES && field.type != NULL && field.type->kind == FIELD_TEXT &&
+        compat_names_events(rules->def)) {
+        field.type = &BYTES; /* cell_fill_evolved's */
     }
     fit = array_refuses(rules->def, column, cell, field.type)
               ? FIT_NONE
@@ -142,11 +151,25 @@ static bool column_respells(const struct table_def *def, const struct column *co
     if (def->dialect->is_ledger) {
         return cell->kind == CELL_BOOLEAN && type == NULL;
     }
+    if (column->kind == COLUMN_JSON && type != NULL && type->kind == FIELD_BYTES) {
+        return cell_has_value(cell) && compat_names_events(def);
+    }
     if (!cell_has_value(cell) || (type != NULL && type->kind != FIELD_TEXT)) {
         return false;
     }
     return column->is_list || column->kind == COLUMN_OTHER || column->kind > COLUMN_JSON ||
            column_type_begins(column, "character(");
+}
+
+/* A delete has only its key's fields. The source's own column `source` isn't for the envelope. */
+static bool column_is_of_deleted_row(const struct row_builder *builder, const struct column *column)
+{
+    const struct change *change = builder->change;
+
+    return change->op == CHANGE_DELETE && compat_names_events(builder->def) &&
+           strcmp(column->name, "op") != 0 &&
+           (column->has_field || yyjson_obj_get(change->before.json, column->name) != NULL ||
+            field_type_member(change->before.type, column->name) != NULL);
 }
 
 static bool appending_fill_field(struct appending *appending, struct cell *cell,
@@ -155,7 +178,10 @@ static bool appending_fill_field(struct appending *appending, struct cell *cell,
     struct row_builder *builder = appending->builder;
     enum cell_fit fit = FIT_EXACT;
 
-    if (field.json == NULL && builder->change->event != NULL) {
+    appending->hides_op |=
+        builder->change->event != NULL && field.json != NULL && strcmp(column->name, "op") == 0;
+    if (field.json == NULL && builder->change->event != NULL &&
+        !column_is_of_deleted_row(builder, column)) {
         field.json = yyjson_obj_get(builder->change->event, column->name);
         appending->has_op |= strcmp(column->name, "op") == 0;
     }
@@ -274,6 +300,17 @@ static void appending_check_value(struct appending *appending)
             !appending->has_op ||
             !(yyjson_is_obj(change->row.json) || change_part_is_null(&change->row))) {
             appending_need_raw(appending, "value", "a change event");
+        }
+        if (change->op == CHANGE_DELETE && change_part_is_null(&change->row) &&
+            !change_part_is_null(&change->key) && !appending->may_exclude &&
+            compat_names_events(appending->builder->def)) {
+            appending_warn_of_raw(appending, appending->builder->def->subject, "key",
+                                  "it has no fields, so the row of a delete has none either");
+        }
+        if (appending->hides_op) {
+            appending_warn_of_raw(appending, appending->builder->def->subject, "op",
+                                  "the row's field hides the event's op. Give it another column "
+                                  "with output.table.rename");
         }
     } else if (!yyjson_is_obj(change->row.json) ||
                memchr(value.at, '\0', (size_t)value.size) != NULL) { /* the parser ends there */

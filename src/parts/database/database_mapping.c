@@ -159,6 +159,7 @@ bool database_agree_on_mapping(struct database *database, struct err *err)
     }
     postgres_wait_with(database->postgres, patience);
     ok = database_keep_trying(database, database_mapping_attempt, targets, &patience, err) &&
+         runtime_commit_warnings(runtime, 0, err) && /* the next start sees no change */
          ledger_state_find(runtime->ledger, STATE_MAPPING, "", &noted, err) &&
          (database->mapping == NULL || strcmp(noted != NULL ? noted : "", database->mapping) == 0 ||
           runtime_transaction(runtime, database_store_mapping, database, err));

@@ -488,6 +488,66 @@ def test_values_stay_apart_in_a_column_for_another_type(line, first, value, late
     assert len({repr(row) for row in line.rows("f, kafka_raw")}) == 1 + len(later)
 
 
+MILLIS, DAY = {"type": "long", "logicalType": "timestamp-millis"}, {"type": "int", "logicalType": "date"}
+
+
+@pytest.mark.parametrize(("first", "value", "later", "given"), [
+    (MILLIS, 1798155900000, "long", 12), ("long", 7, MILLIS, 1798155900000), (DAY, 20811, MILLIS, 1798155900000),
+    (MILLIS, 1798155900000, "string", "now"), (MILLIS, 1798155900000, "string", "01/02/2026"),
+    ({"type": "string", "logicalType": "uuid"}, "0190c1de-7a3b-4c5d-8e9f-a1b2c3d4e5f6", "string", "order-7")],
+    ids=["number_as_time", "time_as_number", "time_as_day", "now", "local_day", "no_uuid"])
+def test_a_column_gives_no_value_another_meaning(line, first, value, later, given):
+    if not line.database and first != "long":
+        pytest.skip("SQLite has these as texts")
+    for kind, each in (first, value), (later, given):
+        line.write(avro(record("shop.Sale", f=kind)), {"f": each})
+        said = line.append()
+    assert line.column("f")[1] is None and line.column("kafka_raw")[1] is not None
+    statement, = statements(said)
+    line.execute(statement)
+    line.write(avro(record("shop.Sale", f=later)), {"f": given})
+    line.append()
+    assert str(line.column("f")[2]).startswith("2026-12-24" if later is MILLIS else str(given))
+
+
+def test_a_delete_leaves_the_source_s_own_columns_empty(line):
+    table = Table(("id",), source=TEXT, ts_ms=TEXT)
+    line.send_events(table.event(2, "web", "4"))
+    line.run("--append")
+    line.send_events(table.event(2, "web", "4", op="d"))
+    assert line.warnings("--append") == []
+    assert line.rows("op, id, source, ts_ms")[1] == {"op": "d", "id": 2, "source": None, "ts_ms": None}
+
+
+def test_a_delete_s_key_gets_no_type_that_the_inserts_lack(line):
+    key = json.dumps({"schema": {"type": "struct", "fields": [{"field": "day", "type": "int32", "name": "io.debezium.time.Date"}]},
+                      "payload": {"day": 19723}})
+    row, source = {"day": 19723}, {"connector": "postgresql"}
+    line.send_events((key, json.dumps({"before": None, "after": row, "source": source, "op": "c"})),
+                     (key, json.dumps({"before": row, "after": None, "source": source, "op": "d"})))
+    line.run("--append")
+    assert line.rows("op, day") == [{"op": op, "day": 19723} for op in "cd"]
+
+
+def test_a_role_needs_no_rights_for_comments(confluent, kafka, topics, name, tmp_path, database):
+    line = EventLine(confluent, kafka, topics, name, tmp_path, database)
+    database.run(f"""CREATE ROLE {name} LOGIN PASSWORD 'made-up'; GRANT CREATE ON SCHEMA public TO {name};
+        REVOKE SELECT ON pg_description FROM PUBLIC;
+        CREATE FUNCTION give() RETURNS event_trigger LANGUAGE plpgsql SECURITY DEFINER AS $$BEGIN
+            IF to_regclass('t') IS NOT NULL THEN ALTER TABLE t OWNER TO current_user; GRANT ALL ON t TO {name}; END IF; END$$;
+        CREATE EVENT TRIGGER give ON ddl_command_end WHEN TAG IN ('CREATE TABLE') EXECUTE FUNCTION give()""")
+    line.send_json({"a": 1})
+    line.flags[-1] = f"-Xoutput.database={database.address_for(name)}"
+    assert "its comment was refused" in line.run("--append", PGPASSWORD="made-up")
+    assert line.column("a") == [1]
+
+
+def test_a_field_that_hides_the_op_is_warned_of(line):
+    event = {"before": None, "after": {"id": 2, "op": "d"}, "source": {"connector": "postgresql"}, "op": "c"}
+    line.send_events(('{"id":2}', json.dumps(event)))
+    assert any("hides the event's op" in each for each in line.warnings("--append"))
+
+
 def test_a_column_of_integers_is_widened_by_a_setting(line):
     for kind, price in ("int", 7), ("double", 1.5):
         line.write(avro(record("shop.Sale", price=kind)), {"price": price})
