@@ -326,11 +326,6 @@ static bool await_all(struct delivery *delivery, struct err *err)
     return producer_check(delivery->producer, err);
 }
 
-static void wait_for_records(struct delivery *delivery)
-{
-    loop_wait(&delivery->runtime->loop, source_wait_ms(delivery->reader->source, IDLE_STEP_MS));
-}
-
 static bool send_all(struct delivery *delivery, struct err *err)
 {
     struct progress_of_turn turn = {0};
@@ -350,7 +345,7 @@ static bool send_all(struct delivery *delivery, struct err *err)
         if (turn.all) {
             delivery->events.all_sent(delivery->events.arg);
         } else if (!slice_full && !turn.moved) {
-            wait_for_records(delivery);
+            reader_wait(delivery->reader, IDLE_STEP_MS);
         }
         if ((turn.all || slice_full) && !delivery_slice_end(delivery, turn.all, err)) {
             return false;

@@ -84,7 +84,8 @@ static bool wait_for_tick(struct job *job, int64_t wait_ms, struct err *err)
     bool marks_rest = group_offsets_idle(job->mark.writer) && !job->mark.owed;
     int64_t step_ms = marks_rest ? REST_STEP_MS : JOB_STEP_MS;
 
-    if (!job->topics.keeper->idle(&job->recovery, err)) {
+    if (!job->topics.keeper->idle(&job->recovery, err) ||
+        (plan_ends_reached(&job->planner) && !source_pause(job->reader.source, &wait_ms, err))) {
         return false;
     }
     status_idle(job);
@@ -129,7 +130,7 @@ bool job_idle(struct job *job, bool *done_out, struct err *err)
     int64_t wait_ms;
     bool nothing_ours = false;
 
-    if (!loop_turn(&runtime->loop, err)) {
+    if (!loop_turn(&runtime->loop, err) || !runtime_commit_warnings(runtime, 0, err)) {
         return false;
     }
     *done_out = stop_requested(&runtime->loop.stop) || is_at_end(job);

@@ -129,13 +129,6 @@ static int fd_producer(void *arg)
     return job->delivery.producer == NULL ? -1 : producer_fd(job->delivery.producer);
 }
 
-static int fd_reader(void *arg)
-{
-    const struct job *job = arg;
-
-    return job->reader.count > 0 ? source_fd(job->reader.source) : -1;
-}
-
 /* ---- the mark ---- */
 
 static bool step_mark(void *arg, struct err *err)
@@ -198,7 +191,6 @@ void job_tasks_add(struct job *job)
         {.name = "stop", .step = step_stop},
         {.name = "brokers", .step = step_brokers},
         {.name = "producer", .step = step_producer, .fd = fd_producer},
-        {.name = "reader", .fd = fd_reader},
         {.name = "mark", .step = step_mark, .fd = fd_mark},
     };
 

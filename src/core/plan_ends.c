@@ -207,12 +207,16 @@ static bool ends_ask_now(struct planner *planner, enum offset_kind kind, int64_t
     int64_t most_ms =
         (wait_ms >= 0 ? wait_ms : ENDS_WAIT_MS) + (int64_t)ends.count / PARTITIONS_A_MS;
     struct patience patience = loop_patience(&planner->runtime->loop, most_ms);
+    const int64_t began_ms = clock_monotonic_ms();
 
     planner->ends.count = 0;
     if (!list_offsets_get(planner->runtime->admin[SIDE_INPUTS], kind, ends.items, ends.count,
                           &patience, err)) {
         free(ends.items);
         return false;
+    }
+    if (planner->reader->source != NULL) {
+        source_note_round_trip(planner->reader->source, clock_monotonic_ms() - began_ms);
     }
     return ends_take(planner, kind, &ends, err);
 }

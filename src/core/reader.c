@@ -4,10 +4,23 @@
  * leader election. parts/lost judges both. */
 #include "core/reader.h"
 
+#include "base/clock.h"
+#include "base/log.h"
 #include "base/mem.h"
+#include "kafka/client_conf.h"
+#include "kafka/client_quota.h"
 #include "parts/lost/lost.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
+#include <sys/eventfd.h>
+
+enum {
+    DISTANT_MS = 10,
+    BACKLOG_OFFSETS = 10000, /* of a batch */
+    HELD_MS = 3000,          /* so long batches in a row have waited, before the log says it */
+    MUCH_MEMORY = 256 << 20,
+};
 
 bool reader_open(struct reader *reader, struct err *err)
 {
@@ -49,6 +62,7 @@ bool reader_begin(struct reader *reader, const int64_t *from, const int32_t *epo
 
     reader->slow = (struct slow_fetch){0};
     reader->gap_offsets = 0;
+    reader->began_ms = clock_monotonic_ms();
     reader->readings = mem_array(batch->range_count, sizeof(*reader->readings));
     reader->count = batch->range_count;
     for (size_t i = 0; i < batch->range_count; i++) {
@@ -63,8 +77,42 @@ bool reader_begin(struct reader *reader, const int64_t *from, const int32_t *epo
     return source_begin(reader->source, &batch->definition, reader->readings, reader->count, err);
 }
 
+/* A broker gives one response in a round trip, and memory.max.bytes decides its size. */
+static void reader_tell_of_memory(struct reader *reader)
+{
+    const int64_t distance_ms = source_distance_ms(reader->source);
+    const int64_t took_ms = clock_monotonic_ms() - reader->began_ms;
+    int64_t offsets = 0;
+    int64_t waited_ms = 0;
+
+    if (reader->held_ms >= HELD_MS || distance_ms < DISTANT_MS ||
+        reader->config.memory_max_bytes >= MUCH_MEMORY || client_quota_is_exceeded() ||
+        client_conf_value(&reader->config, CLIENT_INPUT, "fetch.max.bytes") != NULL) {
+        return;
+    }
+    for (size_t i = 0; i < reader->count; i++) {
+        const struct source_reading *reading = &reader->readings[i];
+
+        offsets += reading->next - reading->range.from;
+        waited_ms = reading->waited_ms > waited_ms ? reading->waited_ms : waited_ms;
+    }
+    reader->held_ms =
+        offsets >= BACKLOG_OFFSETS && waited_ms > took_ms / 2 && !reader->slow.is_needed
+            ? reader->held_ms + took_ms
+            : 0;
+    if (reader->held_ms >= HELD_MS) {
+        log_notice("the backlog waits for its brokers, which are %" PRId64 " ms away. More memory "
+                   "makes each fetch larger: try memory.max.bytes = 256MiB. See "
+                   "oncesink-tuning(7)",
+                   distance_ms);
+    }
+}
+
 void reader_end(struct reader *reader)
 {
+    if (reader->count > 0 && reader->source != NULL) {
+        reader_tell_of_memory(reader);
+    }
     if (reader->slow.is_needed) {
         slow_fetch_end(reader);
     }
@@ -100,4 +148,17 @@ bool reader_take(struct reader *reader, size_t range, rd_kafka_message_t **messa
         return lost_judge_input(reader, reading, taken.trouble, err);
     }
     return taken.empty_from < 0 || slow_fetch_note_empty(reader, reading, taken.empty_from, err);
+}
+
+/* Records may come for a range that is done, or while nothing is taken. Then no taking would clear
+ * the descriptor. */
+void reader_wait(const struct reader *reader, int most_ms)
+{
+    const int fd = reader->count > 0 ? source_fd(reader->source) : -1;
+    eventfd_t count;
+
+    loop_wait_for(&reader->runtime->loop, fd, source_wait_ms(reader->source, most_ms));
+    if (fd >= 0) {
+        (void)eventfd_read(fd, &count);
+    }
 }

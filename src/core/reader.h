@@ -26,6 +26,9 @@ struct reader {
     /* Take nothing until what was taken is acknowledged: then old consumers can end. */
     bool is_paused;
     size_t silent_count; /* readings that rest because their broker gives nothing */
+
+    int64_t began_ms; /* CLOCK_MONOTONIC: of the batch's reading */
+    int64_t held_ms;  /* so long batches of a backlog have mostly waited for distant brokers */
 };
 
 /* Makes the consumer, for the definition that is in force: that of the batch in doubt, or today's.
@@ -53,5 +56,9 @@ MUST_CHECK bool reader_take(struct reader *reader, size_t range, rd_kafka_messag
  * handles must be forgotten. Errors: as for reader_take, and the ledger's. */
 MUST_CHECK bool reader_step(struct reader *reader, bool idle, bool *consumers_ended_out,
                             struct err *err);
+
+/* Waits as loop_wait, and for records. Call reader_take for each range that isn't done before the
+ * next wait. */
+void reader_wait(const struct reader *reader, int most_ms);
 
 #endif

@@ -11,6 +11,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "kafka/client_quota.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -45,6 +46,7 @@ bool source_new(const struct config *config, enum client_purpose purpose, uint32
     source->purpose = purpose;
     source->expected_partitions = partitions;
     source->pace = SOURCE_BETWEEN;
+    source->least_round_trip_ms = -1;
     source->silent_ms = config->fetch_timeout_ms / 2; /* before the reading is given up */
     source->silent_ms = source->silent_ms < SILENT_MS ? source->silent_ms : SILENT_MS;
     source->waited_ms =
@@ -181,6 +183,7 @@ static void begin_reading(struct source *source, const char *topic, struct sourc
     if (reading->done) {
         return;
     }
+    source->batch_offsets += range->until - range->from;
     source->longest =
         range->until - range->from > source->longest ? range->until - range->from : source->longest;
     if (!partition->assigned || partition->next != range->from ||
@@ -206,11 +209,14 @@ bool source_begin(struct source *source, const struct definition *definition,
         unassign_all(source); /* the same error may be in other queues, and be over */
     }
     for (size_t i = 0; i < source->partition_count; i++) {
-        source->partitions[i]->in_batch = source->partitions[i]->waiting = false;
+        struct source_partition *partition = source->partitions[i];
+
+        partition->in_batch = partition->waiting = partition->is_paused = false;
     }
     source->readings = readings;
     source->reading_count = count;
-    source->longest = 0;
+    source->is_paused = false;
+    source->longest = source->batch_offsets = 0;
     for (size_t i = 0; i < count; i++) {
         begin_reading(source, definition->inputs[readings[i].range.input].topic, &readings[i]);
     }
@@ -320,6 +326,11 @@ int source_wait_ms(const struct source *source, int most)
     return soon_ms < most ? (int)soon_ms : most;
 }
 
+int64_t source_distance_ms(const struct source *source)
+{
+    return source->least_round_trip_ms;
+}
+
 bool source_has_replaced(const struct source *source)
 {
     return source->slow.replaced_count > 0;
@@ -354,8 +365,8 @@ static bool wait_on(struct source *source, struct source_reading *reading,
 {
     struct source_partition *partition = reading->partition;
     int64_t seen = partition->seen;
-    bool is_owed = true;
-    bool is_odd; /* this is more than the usual wait for a fetch */
+    bool is_owed = true; /* the leader should have answered by now */
+    bool is_odd;         /* this is more than the usual wait for a fetch */
 
     if (!source_poll(source, err)) {
         return false;
@@ -369,6 +380,7 @@ static bool wait_on(struct source *source, struct source_reading *reading,
         !slow_fetch_look(source, reading, taken, &is_owed, err)) {
         return false;
     }
+    is_owed &= !client_quota_holds_fetches();
     source_reading_asked(reading, partition->seen > seen, is_owed, clock_monotonic_ms());
     reading->is_slow =
         reading->silent_ms >= source->silent_ms || reading->waited_ms > source->waited_ms;

@@ -125,6 +125,17 @@ const struct gaps *source_gaps(const struct source *source, const char *topic, i
  * makes fewer of them. No effect with batch.interval.ms=0, as the next batch begins at once. */
 void source_fetch_slowly(struct source *source);
 
+/* Call it while the job waits for a tick, if the last batch has reached the inputs' ends. Stops
+ * fetching where that saves requests, and begins again shortly before the tick. *wait_ms is the
+ * time until the tick. It may get shorter: call this again by then. */
+MUST_CHECK bool source_pause(struct source *source, int64_t *wait_ms, struct err *err);
+
+/* The brokers have answered a question in so many milliseconds. */
+void source_note_round_trip(struct source *source, int64_t ms);
+
+/* The shortest of these times; −1 = there was none. */
+int64_t source_distance_ms(const struct source *source);
+
 /* Every partition is read to its end. `places` are where the next batch begins in all of them. If
  * there is memory for all at the same time, all are assigned. Leaders may then keep a fetch request
  * for up to 900 ms, until a record arrives. Otherwise fetching slows down. It ends if only a few of

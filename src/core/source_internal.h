@@ -5,6 +5,7 @@
  *     source_consumer.c     which consumer reads which partition
  *     source_budget.c       how many partitions are read at the same time
  *     source.c              ranges: beginning, taking, skipping
+ *     source_pause.c        no fetches between two ticks
  *
  * Besides them parts/slow_fetch/ includes this. Main thread. */
 #ifndef SOURCE_INTERNAL_H
@@ -34,8 +35,9 @@ struct source {
     /* The batch. */
     struct source_reading *readings;
     size_t reading_count;
-    int64_t longest; /* of the ranges, as the batch began: offsets */
-    bool has_failed; /* source_take has returned an error */
+    int64_t longest;       /* of the ranges, as the batch began: offsets */
+    int64_t batch_offsets; /* of all ranges */
+    bool has_failed;       /* source_take has returned an error */
 
     struct source_partition **partitions; /* all that were ever read, by topic and partition */
     size_t partition_count;
@@ -44,6 +46,10 @@ struct source {
     int64_t polled_ms;    /* when the consumers' own events were last served */
     int64_t silent_ms;    /* a reading that gave nothing for so long is slow, */
     int64_t waited_ms;    /* … and so is one that was waited for longer in all */
+
+    bool is_paused;              /* source_pause */
+    int64_t round_trip_ms;       /* to the brokers, as last measured */
+    int64_t least_round_trip_ms; /* … and the shortest one; −1 = none was */
 
     /* One reads all, until parts/slow_fetch/ gives some partitions to another. */
     struct source_consumer *consumers[SLOW_CONSUMERS_MAX + 1]; /* [0] gets new partitions */

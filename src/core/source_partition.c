@@ -121,7 +121,7 @@ void source_partition_assigned(struct source_partition *partition, int64_t next,
     partition->epoch = epoch;
     partition->compares = compares;
     partition->assigned = true;
-    partition->waiting = false;
+    partition->waiting = partition->is_paused = false;
 }
 
 void source_partition_unassigned(struct source_partition *partition)

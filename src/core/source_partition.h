@@ -26,11 +26,12 @@ struct source_partition {
 
     /* The assignment. */
     bool assigned;
-    bool to_apply; /* that was only noted: source_apply */
-    bool in_batch; /* the batch reads it */
-    bool waiting;  /* in the batch, and to be assigned at `next` once there is memory */
-    bool had_turn; /* it was assigned in this batch */
-    uint64_t turn; /* of those that wait the lowest comes first */
+    bool to_apply;  /* that was only noted: source_apply */
+    bool in_batch;  /* the batch reads it */
+    bool waiting;   /* in the batch, and to be assigned at `next` once there is memory */
+    bool is_paused; /* source_pause has unassigned it, and will assign it again */
+    bool had_turn;  /* it was assigned in this batch */
+    uint64_t turn;  /* of those that wait the lowest comes first */
 
     /* How far it has got. */
     int64_t next;              /* first offset that wasn't handed out */

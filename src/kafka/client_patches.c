@@ -17,6 +17,15 @@ const char *client_unpatched_cost(void)
 #endif
 }
 
+bool client_is_patched(void)
+{
+#ifdef ONCESINK_RDKAFKA_STOCK
+    return false;
+#else
+    return true;
+#endif
+}
+
 void client_fetch_wait(rd_kafka_t *consumer, int wait_ms)
 {
 #ifdef ONCESINK_RDKAFKA_FETCH_WAIT

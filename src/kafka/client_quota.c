@@ -10,7 +10,7 @@ enum { LOG_EVERY_MS = 3600000, RECENT_MS = 30000 };
 
 /* CLOCK_MONOTONIC; 0 = never. By rd_kafka_type_t: producers write, the others read. */
 static _Atomic int64_t logged_ms[2];
-static _Atomic int64_t exceeded_ms, producer_exceeded_ms;
+static _Atomic int64_t exceeded_ms, producer_exceeded_ms, fetches_held_until_ms;
 
 static void on_throttle(rd_kafka_t *client, const char *broker, int32_t broker_id, int wait_ms,
                         void *opaque)
@@ -26,6 +26,8 @@ static void on_throttle(rd_kafka_t *client, const char *broker, int32_t broker_i
     exceeded_ms = now_ms;
     if (writes) {
         producer_exceeded_ms = now_ms;
+    } else if (now_ms + wait_ms > fetches_held_until_ms) {
+        fetches_held_until_ms = now_ms + wait_ms;
     }
     if (logged_ms[writes] > 0 && now_ms - logged_ms[writes] < LOG_EVERY_MS) {
         return;
@@ -52,4 +54,9 @@ bool client_quota_is_exceeded(void)
 int64_t client_quota_producer_exceeded_ms(void)
 {
     return producer_exceeded_ms;
+}
+
+bool client_quota_holds_fetches(void)
+{
+    return fetches_held_until_ms > 0 && clock_monotonic_ms() < fetches_held_until_ms;
 }

@@ -19,4 +19,7 @@ bool client_quota_is_exceeded(void);
 /* CLOCK_MONOTONIC: when a producer last had to wait; 0 = never. Any thread. */
 int64_t client_quota_producer_exceeded_ms(void);
 
+/* The wait that a broker has announced to a consumer isn't over. Any thread. */
+bool client_quota_holds_fetches(void);
+
 #endif

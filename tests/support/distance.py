@@ -49,6 +49,10 @@ class Distance:
         self.listener.shutdown(socket.SHUT_RDWR)
         self.listener.close()
 
+    def requests(self, sent):
+        """The pieces of one connection on their way to the server. A subclass may look at them."""
+        return sent
+
     def _accept(self):
         with contextlib.suppress(OSError):      # it was closed
             while True:
@@ -66,7 +70,7 @@ class Distance:
         with client, contextlib.suppress(ConnectionError), socket.create_connection(("127.0.0.1", self.server_port)) as server:
             for each in client, server:
                 each.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            threads = [in_thread(send_all, pieces(client), server), in_thread(send_all, arrivals(), client)]
+            threads = [in_thread(send_all, self.requests(pieces(client)), server), in_thread(send_all, arrivals(), client)]
             for piece in pieces(server):
                 under_way.put((time.monotonic() + self.round_trip_s, piece))
             under_way.put(None)

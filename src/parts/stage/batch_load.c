@@ -145,7 +145,7 @@ static bool read_all(struct load *load, struct err *err)
             return true;
         }
         if (!moved) {
-            loop_wait(loop, source_wait_ms(load->reader->source, IDLE_STEP_MS));
+            reader_wait(load->reader, IDLE_STEP_MS);
         }
     }
 }

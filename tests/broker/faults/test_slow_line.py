@@ -80,6 +80,16 @@ def test_a_quota_is_named_once_and_the_copy_goes_on(new_job, topics):
     assert "raise is producer_byte_rate" in log and "replacing the producer" not in log, log
 
 
+def test_the_wait_that_a_consumer_quota_announces_is_no_silence(new_job, topics):
+    job = new_job(settings={"fetch.timeout.ms": 1000})
+    job.feed(6000, size=1000, style="plain")
+    topics("quota", client=job.name, quota="consumer_byte_rate", rate=300_000)
+    assert job.service.run("--until-end") == 0
+    log = job.service.log()
+    assert "because it reads more than a quota allows" in log and "nothing came" not in log, log
+    job.assert_exactly_once(6000)
+
+
 def test_after_a_quota_a_recovery_waits_longer_for_the_last_request(new_job, peer, proxied):
     """R3, the settle wait. The quota is real; the proxy decides how late the request comes."""
     kafka, proxy = proxied

@@ -1,12 +1,13 @@
 """How long a leader may keep a Fetch request that has nothing to bring (librdkafka/fetch-wait.patch): short while a
 batch is read, long at rest; and at rest a tick asks no broker, but whatever comes is delivered at the next one."""
 
+import itertools
 import struct
 import time
 
 import pytest
 
-from proxy import Api, let_pass
+from proxy import Api, delay, let_pass
 from service import PATCHED
 
 READING_MS, BETWEEN_MS, RESTING_MS = (10, 100, 900) if PATCHED else (100, 100, 100)
@@ -124,3 +125,34 @@ def test_with_more_partitions_than_there_is_room_for_an_idle_job_does_not_ask_al
     job.service.stop()
     assert waits and set(waits) == {BETWEEN_MS}
     job.assert_exactly_once(6000)
+
+
+@pytest.mark.skipif(not PATCHED, reason="without the patches, a job doesn't pause")
+@pytest.mark.parametrize("own", [{}, {"consumer.fetch.min.bytes": 1}], ids=["default", "own_setting"])
+def test_a_job_that_keeps_up_fetches_only_around_its_ticks(at_proxy, own):
+    """The partitions are assigned anew for each tick, and a kill hits such a pause."""
+    job, fetches = at_proxy(**{"batch.interval.ms": 2000, **own})
+    job.service.start()
+    job.feed(600, rate=200)
+    fetches.hits.clear()
+    moments = []
+    for part in range(80):
+        job.feed(20, first=600 + 20 * part)
+        moments.append(len(fetches.hits))
+        time.sleep(0.05)
+    quiet = sum(earlier == later for earlier, later in itertools.pairwise(moments))
+    print(f"\n{len(fetches.hits)} fetches, and none beside {quiet} of 79 feeds")
+    assert quiet < 20 if own else quiet > 20
+    job.service.kill()
+    job.service.start()
+    job.await_relayed(2200)
+    job.service.stop()
+    job.assert_exactly_once(2200)
+
+
+def test_one_notice_names_the_memory_that_holds_a_distant_backlog(at_proxy, proxied):
+    job, _ = at_proxy(**{"batch.interval.ms": 0, "batch.max.records": 20_000})
+    proxied[1].add(delay(0.1), api=[Api.FETCH, Api.LIST_OFFSETS], client=job.name, times=None)
+    job.feed(100_000, size=600, style="plain")
+    assert job.service.run("--until-end") == 0
+    assert job.service.log().count("try memory.max.bytes = 256MiB") == 1, job.service.log_tail()
