@@ -2,6 +2,7 @@
 # The manuals (src/man) and the programs say the same: examples, settings, options, names.
 
 load examples
+load ledger
 
 setup() {
     root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
@@ -209,6 +210,26 @@ takes() {
         sort >in_code
     [ "$(wc -l <in_code)" -ge 7 ]
     sed -n '/^## What limited a batch/,/^## /s/^- `\([a-z]*\)`: .*/\1/p' "$rates" | sort | diff - in_code
+}
+
+# ── oncesink-ledger(7) ──────────────────────────────────────────────────────────────────────────
+
+@test "oncesink-ledger(7) has each view with its columns" {
+    make_ledger orders.db
+    sqlite3 orders.db "SELECT name || ': ' || (SELECT group_concat(name, ', ') FROM pragma_table_info(v.name))
+                       FROM sqlite_schema v WHERE type = 'view' AND name NOT LIKE 'oncesink%'" | sort >in_ledger
+    [ "$(wc -l <in_ledger)" -ge 6 ]
+    sed -n '/^| view |/,/^$/s/^| \(`.*`\) | .* | \(.*\) |$/\1: \2/p' "$man/oncesink-ledger.7.md" |
+        tr -d '`' | sort | diff - in_ledger
+}
+
+# ── oncesink-monitoring(7) ──────────────────────────────────────────────────────────────────────
+
+@test "the rule file has the alerts of oncesink-monitoring(7)" {
+    awk '$0 == "# ALERTS" { on = 1 } on && /^```/ { if (++fences == 2) exit; next } fences' \
+        "$man/oncesink-monitoring.7.md" | sed 's/  *#.*//' >manual
+    [ "$(wc -l <manual)" -ge 13 ]
+    sed -n 's/^ *expr: //p' "$root/tools/prometheus/alerts.yml" | diff manual -
 }
 
 # ── oncesink-simulate(1) ────────────────────────────────────────────────────────────────────────

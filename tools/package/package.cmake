@@ -4,7 +4,8 @@
 
 file(GLOB schema_files CONFIGURE_DEPENDS schema/*.sql schema/*.md)
 install(FILES ${schema_files} DESTINATION share/doc/oncesink/schema)
-install(DIRECTORY src/man/examples tools/grafana tools/kubernetes DESTINATION share/doc/oncesink)
+install(DIRECTORY src/man/examples tools/grafana tools/kubernetes tools/prometheus
+        DESTINATION share/doc/oncesink)
 install(FILES CHANGELOG.md LICENSE tools/package/copyright DESTINATION share/doc/oncesink)
 install(FILES ${rdkafka_root}/share/licenses/librdkafka/LICENSES.txt DESTINATION share/doc/oncesink
         RENAME LICENSES-librdkafka.txt OPTIONAL)
@@ -15,6 +16,7 @@ endforeach()
 
 # systemd looks in the lib of /usr and of /usr/local.
 install(FILES tools/systemd/oncesinkd@.service tools/systemd/oncesink-repair@.service
+              tools/systemd/oncesink-backup@.service tools/systemd/oncesink-backup@.timer
         DESTINATION lib/systemd/system)
 install(FILES tools/systemd/oncesink.sysusers DESTINATION lib/sysusers.d RENAME oncesink.conf)
 

@@ -112,6 +112,16 @@ def test_the_sample_runs_as_a_service_with_a_broker_address(at, machine, secured
     assert "ready: job 'orders'" in machine.run(places["log"]).stdout
     assert machine.path(places["settings"]).exists()
 
+    # The timer's service backs the running job up. A backup that fails leaves the last one.
+    backup = "/var/lib/oncesink-backup/orders/orders.db"
+    run(machine, blocks(PAGE, "Backups")[0])
+    assert "oncesink-backup@orders.service" in machine.run("systemctl list-timers").stdout
+    assert machine.run(f"oncesink-recover verify {backup}").stdout == "sound\n"
+    machine.run(f"systemctl stop oncesink-backup@orders.timer oncesink-backup@orders; mv {places['settings']} /etc/away")
+    assert machine.run("systemctl start oncesink-backup@orders", check=False).returncode != 0
+    machine.run(f"mv /etc/away {places['settings']}")
+    assert machine.run(f"oncesink-recover verify {backup}").stdout == "sound\n"
+
     # An upgrade leaves the user's settings alone, and the job goes on.
     settings = machine.path("/etc/oncesink/orders.conf").read_text()
     run(machine, blocks("oncesink-upgrade.7", "Every upgrade")[0])
