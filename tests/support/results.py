@@ -33,7 +33,8 @@ UNREAD = {
     "all": r"",
     "model": r"(?!tests/model/).*",
     "c": rf"{AROUND}|tests/model/.*|tests/.*\.py",
-    "python": rf"{AROUND}|tests/(model|unit|ledger|flow|fuzz)/.*|tests/.*\.py",     # resume.py adds what is imported
+    # resume.py adds what is imported. The Django project is only run.
+    "python": rf"{AROUND}|tests/(model|unit|ledger|flow|fuzz)/.*|tests/(?!support/django_shop/).*\.py",
 }
 VARIABLES = r"ONCESINK_(?!SNAPSHOT).*|\w+SAN_OPTIONS|LD_\w+|CC|CFLAGS|LDFLAGS|PANCC|PANFLAGS|TZ|LANG|LC_\w+"
 # Without the paths that differ from run to run: the checkout's, and the folder of sanitizers.py.

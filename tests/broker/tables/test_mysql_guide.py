@@ -2,6 +2,7 @@
 
 Settings, SQL and commands come from the guide's text, and the users have only its grants.
 The tests run with MariaDB. ONCESINK_FULL=1 adds MySQL 8.
+The Django project is in support/django_shop.
 """
 
 import concurrent.futures
@@ -12,6 +13,7 @@ import re
 import shlex
 import subprocess
 import threading
+import time
 import zlib
 
 import pytest
@@ -19,12 +21,13 @@ import pytest
 import sanitizers
 from comparing import counts
 from debezium import MARK, Capture
-from manual import blocks, resembles
+from kafka import cache_dir
+from manual import TOP, blocks, resembles, text
 from mysql import MariaDB
 from postgres import postgres_program
 from recover import recover
 from relay import relayed
-from service import Service, wait_until
+from service import BUILD, Service, wait_until
 
 GUIDE = "oncesink-mysql.7"
 DIGITS = " UNION ".join(f"SELECT {digit} AS n" for digit in range(10))
@@ -52,19 +55,24 @@ INSERT INTO places VALUES (1, 52.520042);
 class Shop:
     """The guide's first three steps. Its databases, users and topics get names that begin with `name`."""
 
-    def __init__(self, name, mysql, postgres, connect, folder):
+    def __init__(self, name, mysql, postgres, connect, folder, fill=None):
+        """fill: a function that gives the source its tables, in place of SHOP."""
         self.name, self.mysql, self.postgres, self.connect, self.folder = name, mysql, postgres, connect, folder
         self.source = mysql.create(f"{name}_shop")
         _, users, role, passwords = self.blocks("1. The servers")
-        self.source.run(SHOP + users)
+        if fill:
+            fill(self)
+        else:
+            self.source.run(SHOP)
+        self.source.run(users)
         postgres.admin.run(role)
         self.copy = type(postgres.admin)(postgres, f"{name}_copy")
         self.job = Service(folder, {**self.settings("3. The job"), "batch.interval.ms": 0})
         self.shell(passwords)
         self.job.settings["output.database.password"] = "secret"    # ~/.pgpass isn't that of the tests' user
 
-        connector = {**self.settings("2. The connector"), **self.settings("Floats"), "name": f"{name}_cdc",
-                          "database.server.id": zlib.crc32(name.encode()), "poll.interval.ms": 50, "signal.poll.interval.ms": 50}
+        connector = {**self.settings("2. The connector"), **({} if fill else self.settings("Floats")), "name": f"{name}_cdc",
+                     "database.server.id": zlib.crc32(name.encode()), "poll.interval.ms": 50, "signal.poll.interval.ms": 50}
         if isinstance(mysql, MariaDB):
             connector.update(self.settings("2. The connector", 1))
         self.capture = Capture(connect, f"{name}_cdc", self.source, settings=connector)
@@ -89,16 +97,30 @@ class Shop:
 
     def shell(self, commands, code=0):
         client = f'mysql() {{ {self.mysql.CLIENT} --no-defaults -P {self.mysql.port} "${{@/#-p/-psecret}}"; }}\n'
-        path = f"{pathlib.Path(postgres_program('psql')).parent}:{os.environ['PATH']}"
+        path = f"{BUILD}:{pathlib.Path(postgres_program('psql')).parent}:{os.environ['PATH']}"
         done = subprocess.run(["bash", "-c", client + commands], cwd=self.folder, stdin=subprocess.DEVNULL,
                               env={"PATH": path, "HOME": self.folder, **sanitizers.options()},
                               capture_output=True, text=True, timeout=120)
         assert done.returncode == code, done.stdout + done.stderr
         return done.stdout
 
+    def psql(self, sql, code=0):
+        return self.shell(f"psql -XqAt -v ON_ERROR_STOP=1 {self.job.settings['output.database']} <<<{shlex.quote(sql)}", code)
+
     def in_copy(self, sql):
-        return self.shell(f"PGOPTIONS=-csearch_path={self.source.name} psql -XqAt -v ON_ERROR_STOP=1 "
-                          f"{self.job.settings['output.database']} <<<{shlex.quote(sql)}")
+        return self.psql(f"SET search_path = {self.source.name};\n{sql}")
+
+    def with_job_file(self, command):
+        """Runs a command of the guide that names shop.conf."""
+        return self.shell(command.replace(f"{self.source.name}.conf", self.job.file.name))
+
+    def repair(self, commands):
+        """The guide's two commands. The first must change nothing."""
+        preview, write = commands.splitlines()
+        before = self.copy.texts()
+        assert "--yes" in self.with_job_file(preview)
+        assert self.copy.texts() == before
+        self.with_job_file(write)
 
     def change(self, sql):
         self.source.run(sql)
@@ -180,18 +202,23 @@ def test_the_guide_leads_from_the_grants_to_the_cut_over(new_shop):
     shop.assert_shows(sample, code=2)
     shop.change("ALTER TABLE orders ADD is_gift boolean DEFAULT false; UPDATE orders SET is_gift = true WHERE id = 1")
     assert shop.wrong_rows() == {"orders": (0, 10, 989)}
-    refusal = recover("repair", shop.job.file, "--yes")
-    assert refusal.code == 78 and "blocking snapshot" in refusal.complaint, refusal
     shop.snapshot("orders")
     assert shop.wrong_rows() == {"orders": (0, 10, 0)}
     shop.in_copy(shop.blocks("A new snapshot")[1])
     shop.snapshot("orders")
     shop.compare(code=0)
 
-    compare, sequences, constraints = shop.blocks("The move")
+    shop.change("DELETE FROM customers WHERE id = 51")
+    shop.job.stop()
+    assert shop.job.run("--until-end") == 0, shop.job.log()
+    shop.repair(shop.blocks("Repair")[0].replace("\n", " --wait 1\n"))
+    shop.job.start()
+    shop.compare(code=0)
+
+    _, compare, sequences, _, constraints, _ = shop.blocks("The move")
     assert compare == shop.blocks("4. Compare")[0]
     shop.shell(sequences, code=3)
-    shop.in_copy(shop.blocks("The definitions")[0])
+    shop.in_copy(shop.blocks("Tables that the job has created")[0])
     shop.change("INSERT INTO customers (email) VALUES ('gone'); DELETE FROM customers WHERE id >= 100")
     assert shop.wrong_rows() == {"orders": (0, 10, 0)}
     shop.in_copy(repeat_cascade)
@@ -203,6 +230,121 @@ def test_the_guide_leads_from_the_grants_to_the_cut_over(new_shop):
                      DELETE FROM customers WHERE id = 7; SELECT count(*) FROM orders;
                      SELECT concat_ws(' ', id, customer, state) FROM orders WHERE id > 1000"""
     assert shop.in_copy(application) == shop.source.run(application)
+
+
+def django(shop, database, release, *arguments):
+    """Runs manage.py of support/django_shop on the source or the copy. Nothing tells it the copy's schema."""
+    python = cache_dir() / "django/bin/python"
+    assert python.exists(), f"no {python}: run tools/setup full"
+    address = shop.source.url() if database == "source" else shop.copy.address_for(f"{shop.name}_loader:secret")
+    done = subprocess.run([python, "-B", TOP / "tests/support/django_shop/manage.py", *arguments],
+                          env={"SHOP_DATABASE": address, "SHOP_RELEASE": str(release)},
+                          capture_output=True, text=True, timeout=300)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return done.stdout
+
+
+def definitions(shop):
+    """All that pg_dump knows of the copy's tables, but for the table of the test's marks."""
+    dump = shop.shell(f"pg_dump --schema-only -n {shop.source.name} -T '*.{MARK}' -T '*.oncesink_*' {shop.copy.address}")
+    return [line for line in dump.splitlines() if not line.startswith("\\")]    # \restrict has a random key
+
+
+@pytest.fixture
+def mysql_in_winter(mysql, monkeypatch):
+    """A server whose machine is in a zone like New York's. It is winter there today, and was summer half a year ago."""
+    day = time.gmtime().tm_yday
+    with contextlib.ExitStack() as stack:
+        with monkeypatch.context() as patch:
+            patch.setenv("TZ", f"EST5EDT,J{(day + 90) % 365 + 1},J{(day + 270) % 365 + 1}")
+            server = stack.enter_context(type(mysql)("--default-time-zone=SYSTEM"))
+        assert server.admin.run("SELECT timestampdiff(HOUR, now(), utc_timestamp())") == "5\n"
+        yield server
+
+
+def test_a_django_project_moves_by_the_guide(name, mysql_in_winter, postgres, connect, tmp_path):
+    """Django's own view of all rows is the judge, beside `compare`."""
+    def install(shop):
+        django(shop, "source", 1, "install")
+        django(shop, "source", 1, "history")
+
+    with contextlib.closing(Shop(name, mysql_in_winter, postgres, connect, tmp_path, install)) as shop:
+        schema, drop, empty, retype = shop.blocks("The definitions")
+        to_source_type, to_own_type = retype.replace(".orders", ".store_order").splitlines()
+        repair, compare, sequences, restore, _, forget_source = shop.blocks("The move")
+        del shop.job.settings[re.search(r"1\. Remove `(\S+)` from `shop.conf`", text(GUIDE))[1]]
+        shop.psql(schema)
+        django(shop, "copy", 1, "install")
+        shop.psql(to_source_type)
+        migrated = definitions(shop)
+        shop.psql(drop)
+        shop.psql(empty)
+        assert shop.job.run("--check=brokers") == 0, shop.job.log()
+        assert shop.job.run("--until-end") == 0, shop.job.log()
+        # No repair has run yet that could hide a wrong snapshot, or a seeded row.
+        assert django(shop, "copy", 1, "rows", "handling") == django(shop, "source", 1, "rows", "handling")
+        shop.compare(code=0)
+        shop.psql(restore)
+        assert definitions(shop) == migrated
+        shop.psql(drop)
+
+        # The migration draws another token on each side, and gives no event for the rows that get it.
+        shop.shell(sequences)
+        django(shop, "source", 2, "install")
+        django(shop, "copy", 2, "install")
+        shop.psql(drop)
+        django(shop, "source", 2, "trade", "grace")
+        django(shop, "source", 2, "cancel", "customer3")
+        shop.capture.catch_up()
+        assert shop.job.run("--until-end") == 0, shop.job.log()
+        assert shop.wrong_rows() == {"store_order": (0, 0, 27), "store_line": (0, 6, 0)}
+        shop.psql(restore, code=3)      # the surplus lines have no order
+
+        shop.repair(repair)
+        shop.with_job_file(compare)
+        shop.shell(sequences)
+        shop.psql(restore)
+        shop.psql(to_own_type)
+        shop.with_job_file(forget_source)
+        assert django(shop, "copy", 2, "rows") == django(shop, "source", 2, "rows")
+        django(shop, "copy", 2, "migrate", "--check")
+
+        # Both databases give the same numbers to new rows, refuse the same rows, and cascade alike.
+        for step in ("trade", "linus"), ("cancel", "customer4"), ("mistakes",):
+            assert django(shop, "copy", 2, *step) == django(shop, "source", 2, *step) != ""
+        rows = django(shop, "copy", 2, "rows")
+        refusal = recover("repair", shop.job.file, "--delete", "--yes", "--force")
+        assert refusal.code == 78 and "source.database" in refusal.complaint, refusal
+        assert django(shop, "copy", 2, "rows") == rows
+
+
+def test_the_guide_drops_and_restores_each_kind_of_constraint(shop):
+    """Only a table's sole key stays. The schema is another one than the job's."""
+    def in_other_schema(sql):
+        return shop.psql(f"SET search_path = other;\n{sql.replace(shop.source.name, 'other')}")
+
+    def dump():
+        return re.sub(r"(?m)^\\.*", "", shop.shell(f"pg_dump --schema-only -n other {shop.copy.address}"))
+    in_other_schema("""
+        CREATE SCHEMA other;
+        CREATE TABLE "Parent" (id int PRIMARY KEY, code int, mail text UNIQUE, span int4range, EXCLUDE USING gist (span WITH &&));
+        CREATE UNIQUE INDEX "By code" ON "Parent" (code);
+        CREATE UNIQUE INDEX ON "Parent" (lower(mail)) WHERE code > 0;
+        CREATE TABLE child (id int PRIMARY KEY, code int REFERENCES "Parent" (code) DEFERRABLE) PARTITION BY HASH (id);
+        CREATE TABLE child_0 PARTITION OF child FOR VALUES WITH (MODULUS 1, REMAINDER 0);
+        CREATE UNIQUE INDEX ON child (code, id);
+        CREATE TABLE keyless (code int NOT NULL UNIQUE, child int REFERENCES child);
+        CREATE FUNCTION refuse() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE division_by_zero; END';
+        CREATE TRIGGER refuses BEFORE INSERT ON child FOR EACH ROW EXECUTE FUNCTION refuse();
+        CREATE TRIGGER sleeps BEFORE INSERT ON keyless FOR EACH ROW EXECUTE FUNCTION refuse();
+        ALTER TABLE keyless DISABLE TRIGGER sleeps""")
+    before = dump()
+    _, drop, empty, _ = shop.blocks("The definitions")
+    in_other_schema(drop + drop)
+    in_other_schema("""INSERT INTO "Parent" VALUES (1, 1, 'a', '[1,2]'), (2, 1, 'a', '[1,2]'); INSERT INTO child VALUES (1, 7);
+                       INSERT INTO keyless VALUES (1, 7) ON CONFLICT (code) DO NOTHING""")
+    in_other_schema(empty + shop.blocks("The move")[3])
+    assert dump() == before
 
 
 def test_a_paused_connector_is_named_beside_the_difference(shop):
