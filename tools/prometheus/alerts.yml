@@ -1,4 +1,4 @@
-# The alerts of oncesink-monitoring(7), as a rule file for Prometheus.
+# A rule file for Prometheus, with the alerts of oncesink-monitoring(7).
 #
 # Change two names: give each of your jobs a rule like OncesinkAbsent, in place of "orders", and put
 # the name of your scrape job into OncesinkUnreachable. `for` lets a restart pass without an alert.
