@@ -98,9 +98,10 @@ settings_in_help() {
     done | sort
 }
 
-# A setting has a heading of its own, and the line below begins the entry.
+# A setting has a heading of its own, and the line below begins the entry. Another name may have one, too.
 settings_in_manual() {
-    awk '/^## [a-z]+(\.[a-z]+)+$/ { name = $0; getline; getline; gsub(/`/, ""); print name ": " $0 }' \
+    awk '/^## [a-z]+(\.[a-z]+)+$/ { name = $0; getline; getline; gsub(/`/, "")
+                                    if (!/^Another name of /) print name ": " $0 }' \
         "$conf" | sort
 }
 
@@ -210,6 +211,27 @@ takes() {
         sort >in_code
     [ "$(wc -l <in_code)" -ge 7 ]
     sed -n '/^## What limited a batch/,/^## /s/^- `\([a-z]*\)`: .*/\1/p' "$rates" | sort | diff - in_code
+}
+
+# ── oncesink-tables(7) ──────────────────────────────────────────────────────────────────────────
+
+@test "each kind of table gets the rows that oncesink-tables(7) shows" {
+    /usr/bin/python3 - "$man/oncesink-tables.7.md" <<'END'
+import json, pathlib, re, subprocess, sys
+
+section = re.search(r"^## Which kind of table\n(.*?)^#", pathlib.Path(sys.argv[1]).read_text(), re.M | re.S)[1]
+records = re.findall(r"^\| `({.*})` \| `({.*})` \|$", section, re.M)
+kinds = re.findall(r"^\| (.*) \| (`output.*`) \| (.*) \|$", section, re.M)
+assert len(records) == 3 and len(kinds) >= 4
+for kind, settings, rows in kinds:
+    form = '{"op":"u","source":{},"before":null,"after":%s}' if "change events" in kind else "%s"
+    sample = "".join(json.dumps({"key": key, "payload": form % value}) + "\n" for key, value in records)
+    options = ["output.table=t", "output.create.tables=true", *re.findall("`(.*?)`", settings.replace(" ", ""))]
+    said = subprocess.check_output(["oncesinkd", "--try", *(f"-X{each}" for each in options), "job.conf"],
+                                   input=sample, text=True)
+    written = ", ".join("({name}, {city})".format(**json.loads(line)["is"]) for line in said.splitlines())
+    assert written == rows, (kind, said)
+END
 }
 
 # ── oncesink-ledger(7) ──────────────────────────────────────────────────────────────────────────
