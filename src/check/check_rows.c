@@ -4,7 +4,8 @@
  *     the log's start ……… ├── the sample ──┤── the later records ──┤
  *                                          the job's start         the log's end, after the lookup
  *
- * If the old sink has stopped, the later records end at its group's offsets.
+ * If the old sink has stopped, it has written those beyond its group's offsets only if it was
+ * killed.
  *
  * The consumers join no group, and the ledger is a scratch. */
 #include "check/check_brokers.h"
@@ -181,7 +182,8 @@ static bool reading_plan_sample(struct reading *reading, const struct check *che
 
 /* After the lookup: ends the ranges behind all records that the table may have. `listed` gets the
  * logs' ends. A consumer commits when it leaves, so the offsets are read after the members. */
-static bool reading_plan_later(struct reading *reading, const struct check *check, struct err *err)
+static bool reading_plan_later(struct reading *reading, const struct check *check,
+                               bool *is_at_rest_out, struct err *err)
 {
     const struct config *config = check->config;
     struct group_offset *own = mem_array(reading->batch.range_count, sizeof(*own));
@@ -197,6 +199,7 @@ static bool reading_plan_later(struct reading *reading, const struct check *chec
         is_at_rest &= own[i].offset < 0;
     }
     free(own);
+    *is_at_rest_out = is_at_rest;
     return ok && (is_at_rest ? reading_end_at_group(reading, check, err)
                              : reading_end_at(reading, check, OFFSET_LOG_END, err));
 }
@@ -328,38 +331,40 @@ static void reading_tell_empty_topics(const struct reading *reading, struct chec
 
 /* ---- a table ---- */
 
+static bool rows_check_follow(struct rows_check *it, struct rehearsal *rehearsal,
+                              struct reading *reading, __typeof__(&rehearsal_discard) take,
+                              struct err *err)
+{
+    struct batch_run run = {.batch = &reading->batch, .records = &reading->records};
+    bool ok = true;
+
+    reading_begin(reading, it->follower);
+    while (ok && reading->unread > 0 && rehearsal_needs_later(rehearsal)) {
+        ok = reading_fill(reading, it, err) &&
+             output_table_preview(it->pipeline->table, &run, take, rehearsal, err);
+    }
+    reading_end(reading);
+    return ok;
+}
+
 /* `reading` has the sample. */
 static bool rows_check_rehearse(struct rows_check *it, const struct table_def *def,
                                 struct reading *reading, struct err *err)
 {
     struct rehearsal *rehearsal = rehearsal_new(def, &it->check.config->table);
     struct batch_run run = {.batch = &reading->batch, .records = &reading->records};
+    bool is_at_rest = false;
     bool ok = output_table_preview(it->pipeline->table, &run, rehearsal_add, rehearsal, err) &&
               rehearsal_look_up(rehearsal, it->admin, err) &&
-              reading_plan_later(reading, &it->check, err);
-    const unsigned faults_before = it->check.faults;
-    bool has_unread = false; /* by the old sink, which has stopped */
+              reading_plan_later(reading, &it->check, &is_at_rest, err) &&
+              rows_check_follow(it, rehearsal, reading, rehearsal_discard, err);
 
-    for (size_t i = 0; ok && i < reading->batch.range_count; i++) {
-        has_unread |= reading->listed[i].offset > 0 &&
-                      reading->batch.ranges[i].until < reading->listed[i].offset;
+    for (size_t i = 0; ok && is_at_rest && i < reading->batch.range_count; i++) {
+        reading->batch.ranges[i].until = reading->listed[i].offset;
     }
-    if (ok) {
-        reading_begin(reading, it->follower);
-        while (ok && reading->unread > 0 && rehearsal_needs_later(rehearsal)) {
-            ok = reading_fill(reading, it, err) &&
-                 output_table_preview(it->pipeline->table, &run, rehearsal_discard, rehearsal, err);
-        }
-        reading_end(reading);
-    }
+    ok = ok && (!is_at_rest || rows_check_follow(it, rehearsal, reading, rehearsal_doubt, err));
     if (ok) {
         it->equal += rehearsal_report(rehearsal, &it->check);
-    }
-    if (has_unread && it->check.faults > faults_before) {
-        check_warn(
-            &it->check,
-            "the old sink has stopped, so only records before its offsets count. If it has failed "
-            "or was killed, its rows may be newer: let it run, stop it, and check again");
     }
     rehearsal_free(rehearsal);
     return ok;

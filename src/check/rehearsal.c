@@ -26,7 +26,7 @@ struct expected {
     struct bytes key;   /* as key_text gives it */
     struct place place; /* of its last record */
     enum presence presence;
-    bool is_discarded;
+    bool is_discarded, is_doubted;
 };
 
 struct finding {
@@ -373,29 +373,39 @@ bool rehearsal_needs_later(const struct rehearsal *rehearsal)
     return false;
 }
 
-static void expected_discard(struct expected *expected)
+static void expected_change(struct expected *expected, bool is_sure)
 {
     if (expected != NULL) {
-        expected->is_discarded = true;
+        expected->is_discarded |= is_sure;
+        expected->is_doubted = true;
+    }
+}
+
+static void rehearsal_change(struct rehearsal *rehearsal, const struct row *row, bool is_sure)
+{
+    if (row->fault[0] != '\0' || row->op == ROW_SKIP) {
+        return;
+    }
+    expected_change(rehearsal_find(rehearsal, row->key, row->cells), is_sure);
+    if (row->op == ROW_MOVE || row->op == ROW_REPLACE) {
+        expected_change(rehearsal_find(rehearsal, row->key, row->others), is_sure);
+    }
+    /* A truncate, or a change without a key, may hit any row. */
+    for (size_t i = 0; row->key == NULL && row->op != ROW_WRITE && i < rehearsal->count; i++) {
+        expected_change(&rehearsal->rows[i], is_sure);
     }
 }
 
 void rehearsal_discard(void *arg, const struct change *change, const struct row *row)
 {
-    struct rehearsal *rehearsal = arg;
-
     (void)change;
-    if (row->fault[0] != '\0' || row->op == ROW_SKIP) {
-        return;
-    }
-    expected_discard(rehearsal_find(rehearsal, row->key, row->cells));
-    if (row->op == ROW_MOVE || row->op == ROW_REPLACE) {
-        expected_discard(rehearsal_find(rehearsal, row->key, row->others));
-    }
-    /* A truncate, or a change without a key, may hit any row. */
-    for (size_t i = 0; row->key == NULL && row->op != ROW_WRITE && i < rehearsal->count; i++) {
-        expected_discard(&rehearsal->rows[i]);
-    }
+    rehearsal_change(arg, row, true);
+}
+
+void rehearsal_doubt(void *arg, const struct change *change, const struct row *row)
+{
+    (void)change;
+    rehearsal_change(arg, row, false);
 }
 
 /* ---- the report ---- */
@@ -540,8 +550,42 @@ static void finding_print(const struct finding *finding, struct check *check)
     fprintf(check->out, "         %s\n", line);
 }
 
+/* If a doubted row differs, the sink may have been killed. Then none of them counts. Returns the
+ * first finding, which the caller frees; NULL = there is none. */
+static char *rehearsal_settle_doubts(struct rehearsal *rehearsal)
+{
+    struct rehearsal *trial = rehearsal_new(rehearsal->def, rehearsal->settings);
+    char *finding = NULL;
+
+    for (size_t i = 0; finding == NULL && i < rehearsal->count; i++) {
+        const struct expected *row = &rehearsal->rows[i];
+
+        if (row->is_doubted && !row->is_discarded && !rehearsal_judge(trial, row)) {
+            finding = mem_print("%s, at %s", trial->findings[0].text, trial->findings[0].example);
+        }
+    }
+    for (size_t i = 0; finding != NULL && i < rehearsal->count; i++) {
+        rehearsal->rows[i].is_discarded |= rehearsal->rows[i].is_doubted;
+    }
+    rehearsal_free(trial);
+    return finding;
+}
+
+static void doubt_print(const char *finding, struct check *check)
+{
+    char line[LINE_SIZE];
+
+    snprintf(line, sizeof(line), "%s", finding);
+    text_clean(line, sizeof(line));
+    check_warn(check,
+               "%s. If the old sink has failed or was killed, its rows may be newer than its "
+               "offsets: let it run, stop it, and check again",
+               line);
+}
+
 size_t rehearsal_report(struct rehearsal *rehearsal, struct check *check)
 {
+    char *doubt = rehearsal_settle_doubts(rehearsal);
     size_t equal = 0;
     size_t deleted = 0;
     size_t different = 0;
@@ -569,6 +613,10 @@ size_t rehearsal_report(struct rehearsal *rehearsal, struct check *check)
               equal, deleted, different);
     for (size_t i = 0; i < rehearsal->finding_count; i++) {
         finding_print(&rehearsal->findings[i], check);
+    }
+    if (doubt != NULL) {
+        doubt_print(doubt, check);
+        free(doubt);
     }
     if (has_inserts && rehearsal->def->key_count > 0) {
         check_warn(check, "the job only inserts, so the table refuses a key that comes again. If "

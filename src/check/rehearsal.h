@@ -22,6 +22,10 @@ void rehearsal_free(struct rehearsal *rehearsal);
 void rehearsal_add(void *arg, const struct change *change, const struct row *row);
 void rehearsal_discard(void *arg, const struct change *change, const struct row *row);
 
+/* As rehearsal_discard, for a record that a stopped sink hasn't read, unless it was killed. The
+ * rows that such records change count if they are all equal. */
+void rehearsal_doubt(void *arg, const struct change *change, const struct row *row);
+
 /* Errors are those of postgres.h. */
 MUST_CHECK bool rehearsal_look_up(struct rehearsal *rehearsal, struct database_admin *admin,
                                   struct err *err);

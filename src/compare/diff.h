@@ -140,8 +140,8 @@ char *diff_event_row(const struct change *change);
 /* `row`: of diff_event_row. False also after an error. */
 bool diff_source_has_row(struct diff *diff, const char *row);
 
-/* MySQL's binary log has a change of rows at that place, by that server; 0 = by any. False also
- * after an error, as without the privilege. */
+/* MySQL's binary log has a change of rows at that place, and the server has that id; 0 = any. False
+ * also after an error, as without the privilege. */
 bool diff_source_has_event(struct diff *diff, const char *file, int64_t position,
                            int64_t server_id);
 

@@ -151,7 +151,8 @@ void diff_guard_finish(const struct diff_guard *guard, const struct diff *diff,
         guard_withhold_all(table);
         err_set(&table->err, ERR_DECISION, 0,
                 "not repaired, since no event shows that Debezium reads %s. Check that "
-                "source.database is no staging server. If it is right, repair with --force",
+                "source.database is no staging server. If it is right, repair with --force, "
+                "which also allows mass deletes",
                 diff->source.name);
     } else if (lost > SMALL_LOSS_ROWS && lost > kept && !diff->is_right_source) {
         guard_withhold_all(table);

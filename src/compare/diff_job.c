@@ -86,15 +86,15 @@ bool diff_check_writers(struct diff *diff, struct err *err)
         const struct diff_table *table = &diff->tables[i];
         bool is_newer = false;
 
-        if (table->refusal == NULL &&
-            !diff_find_newer_row(diff, table, IN_COPY, &copy, last_xid, &is_newer, err)) {
+        if (!diff_find_newer_row(diff, table, IN_COPY, &copy, last_xid, &is_newer, err)) {
             return false;
         }
         if (is_newer) {
             return err_set(err, ERR_DECISION, 0,
                            "a row of %s differs, and was written after the job's last batch. If "
                            "the application has moved to the copy, a repair would undo its "
-                           "writes. If such writes may go, change any row in the source, let the "
+                           "writes. If that was a person or an earlier repair, change any row in "
+                           "the source, let the "
                            "job write it, stop the job, and repair again",
                            table->sql_names[IN_COPY]);
         }

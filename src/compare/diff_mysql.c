@@ -109,30 +109,34 @@ bool diff_mysql_run(struct diff *diff, char *sql, struct err *err)
     return ok;
 }
 
-/* A replica needn't be read-only. MySQL tells that only to a user with REPLICATION CLIENT. And a
- * primary may be read-only, to stop the writes. True: it is a replica, or may well be one. */
+/* A replica needn't be read-only, and a primary may be, to stop the writes. Only a privileged user
+ * learns which it is; MariaDB tells others of a replica that runs. True: it is a replica, or may
+ * well be one. */
 static bool my_source_ask_replica(struct diff *diff)
 {
-    const char *sql =
-        mysql_client_is_mariadb(diff->mysql)
-            ? "SHOW GLOBAL STATUS WHERE variable_name = 'Slaves_running' AND value <> '0'"
-            : "SHOW REPLICA STATUS";
+    static const char RUNNING_SQL[] =
+        "SHOW GLOBAL STATUS WHERE variable_name = 'Slaves_running' AND value <> '0'";
+    const bool is_mariadb = mysql_client_is_mariadb(diff->mysql);
     struct err denied;
+    const bool is_known = diff_mysql_run(
+        diff, mem_text(is_mariadb ? "SHOW ALL SLAVES STATUS" : "SHOW REPLICA STATUS"), &denied);
+    const bool has_primary =
+        (is_known || (is_mariadb && diff_mysql_run(diff, mem_text(RUNNING_SQL), &denied))) &&
+        mysql_client_row_count(diff->mysql) > 0;
 
-    if (!diff_mysql_run(diff, mem_text(sql), &denied)) {
-        return diff->source.is_replica;
-    }
-    diff->source.is_replica |= mysql_client_row_count(diff->mysql) > 0;
-    return mysql_client_row_count(diff->mysql) > 0;
+    diff->source.is_replica |= has_primary;
+    return is_known ? has_primary : diff->source.is_replica;
 }
 
 bool diff_source_has_event(struct diff *diff, const char *file, int64_t position, int64_t server_id)
 {
-    enum { POSITION = 1, TYPE, SERVER_ID };
+    enum { POSITION = 1, TYPE };
     const struct mysql_client *client = diff->mysql;
     struct err ignored;
 
-    if (file[strspn(file, FILE_LETTERS)] != '\0' ||
+    /* A clone has the log of its original. The identity begins with the server's id. */
+    if ((server_id != 0 && strtoll(diff->source.identity, NULL, 10) != server_id) ||
+        file[strspn(file, FILE_LETTERS)] != '\0' ||
         !diff_mysql_run(
             diff, mem_print("SHOW BINLOG EVENTS IN '%s' FROM %" PRId64 " LIMIT 1", file, position),
             &ignored)) {
@@ -141,8 +145,7 @@ bool diff_source_has_event(struct diff *diff, const char *file, int64_t position
     return mysql_client_row_count(client) == 1 &&
            mysql_client_number(client, 0, POSITION) == position &&
            (strstr(mysql_client_text(client, 0, TYPE), "_rows") != NULL ||
-            strcmp(mysql_client_text(client, 0, TYPE), "Transaction_payload") == 0) &&
-           (server_id == 0 || mysql_client_number(client, 0, SERVER_ID) == server_id);
+            strcmp(mysql_client_text(client, 0, TYPE), "Transaction_payload") == 0);
 }
 
 /* ---- the job's tables ---- */
@@ -236,8 +239,9 @@ static bool my_source_finish_list(struct diff *diff, const struct server_facts *
         ok = err_set(err, ERR_DECISION, 0,
                      "source.database is a replica or read-only, %s, so its rows may be older "
                      "than the copy's. Name the primary for a repair. If this is the primary, "
-                     "grant the user REPLICATION CLIENT, so that it can show that",
-                     mysql_client_name(diff->mysql));
+                     "grant the user %s, so that it can show that",
+                     mysql_client_name(diff->mysql),
+                     mysql_client_is_mariadb(diff->mysql) ? "SLAVE MONITOR" : "REPLICATION CLIENT");
     }
     for (size_t i = 0; ok && i < diff->count; i++) {
         struct diff_table *table = &diff->tables[i];

@@ -119,12 +119,13 @@ static bool reading_note_part(struct reading *reading, int row, size_t part)
         if (mysql_select_column(table, comparison, i) != column) {
             continue;
         }
-        if (column->kind == MYSQL_ENUM) {
-            return mysql_select_note_label(
-                column, text, mysql_client_number(client, row, (int)(comparison->count + part)));
+        if (comparison->columns[i].columns[IN_COPY]->kind == COLUMN_UUID &&
+            column->kind != MYSQL_BYTES && !mysql_select_can_spell(column, text)) {
+            return false;
         }
-        return comparison->columns[i].columns[IN_COPY]->kind != COLUMN_UUID ||
-               column->kind == MYSQL_BYTES || mysql_select_can_spell(text);
+        return column->kind != MYSQL_ENUM ||
+               mysql_select_note_label(
+                   column, text, mysql_client_number(client, row, (int)(comparison->count + part)));
     }
     return true;
 }

@@ -141,7 +141,7 @@ static bool repair_txn_write(struct repair_txn *txn, struct err *err)
                 continue;
             }
             if (txn->diff->is_mysql && row.values != NULL &&
-                strstr(row.values, MYSQL_NUL_STAND_IN) != NULL) {
+                strstr(row.values, "\\\"" MYSQL_NUL_STAND_IN) != NULL) {
                 repair_txn_refuse(txn, i, &HAS_NUL);
                 continue;
             }

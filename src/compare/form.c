@@ -399,6 +399,9 @@ static char *value_of(const struct column_pair *pair, struct forms forms)
     if (!pair->source->is_list && pair->source->kind == COLUMN_DECIMAL) {
         pattern = pair->copy->kind == COLUMN_INTEGER ? forms.source : DIGITS;
     }
+    if (forms.copy == EXACT_REAL && pair->field == FIELD_FLOAT64) {
+        pattern = "@::float8::text"; /* as Debezium sends a float(10,2) */
+    }
     return form_of_column(pattern, pair->source, false);
 }
 
@@ -434,7 +437,7 @@ bool form_init(struct compared_column *compared, const struct column_pair *pair)
     }
     *compared = (struct compared_column){
         .columns = {pair->copy, source},
-        .value = is_converted && forms.source != DOCUMENT
+        .value = is_converted && forms.source != DOCUMENT && forms.copy != EXACT_REAL
                      ? form_of_column(forms.source, source, source->is_list)
                      : value_of(pair, forms),
         .is_respelled = is_converted && forms.copy != PLAIN,

@@ -202,10 +202,13 @@ static bool uuid_spell(const char *text, int spelling, char out[SPELLED_SIZE])
     return digits == UUID_DIGITS;
 }
 
-bool mysql_select_can_spell(const char *text)
+bool mysql_select_can_spell(const struct mysql_column *column, const char *text)
 {
     char spelled[SPELLED_SIZE];
 
+    if (column->kind == MYSQL_ENUM) { /* it is asked for by its label's number */
+        return !uuid_spell(text, UUID_HYPHENS, spelled) || strcmp(spelled, text) == 0;
+    }
     for (int spelling = 0; spelling < UUID_SPELLINGS; spelling++) {
         if (!uuid_spell(text, spelling, spelled) || strcmp(spelled, text) == 0) {
             return true;

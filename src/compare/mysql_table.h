@@ -96,7 +96,7 @@ bool mysql_select_can_find(const struct mysql_column *column, const char *text, 
 
 /* Of a text whose copy is a uuid. False: mysql_select_at wouldn't find it. That tries a UUID with
  * and without its hyphens, in small letters and in capitals. */
-bool mysql_select_can_spell(const char *text);
+bool mysql_select_can_spell(const struct mysql_column *column, const char *text);
 
 /* Lets mysql_select_at ask for an enum's label by its number: in enum('a', 'A'), the index takes
  * 'A' for the first. False: the label has had another number, too. */

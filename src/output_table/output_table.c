@@ -312,10 +312,11 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
 
     alter_check_types(&target->alter, target->def, change, &topic->drift.source);
     fits = table_run_make_row(table_run, change, record, is_usual);
-    if (fits || row->has_misfit) { /* with an exclusion, a misfit is refused */
-        alter_check_values(&target->alter, target->def, change, row);
+    if (row->has_misfit) {
+        alter_check_misfits(&target->alter, target->def, row);
     }
     if (fits) {
+        alter_check_values(&target->alter, target->def, change, row);
         output_table_check_topics(table_run->targets, topic, row);
         output_table_follow_repeats(table_run->run, &table_run->tombstones, topic, change, row);
     }

@@ -355,6 +355,16 @@ static void alter_check_misfit(struct alter *alter, const struct table_def *def,
     }
 }
 
+void alter_check_misfits(struct alter *alter, const struct table_def *def, const struct row *row)
+{
+    for (size_t i = 0; i < def->count; i++) {
+        if (def->columns[i].misfits > 0 && !cell_has_value(&row->cells[i]) &&
+            row->fields[i].json != NULL && !yyjson_is_null(row->fields[i].json)) {
+            alter_check_misfit(alter, def, &def->columns[i], row->fields[i]);
+        }
+    }
+}
+
 void alter_check_values(struct alter *alter, const struct table_def *def,
                         const struct change *change, const struct row *row)
 {
@@ -362,12 +372,6 @@ void alter_check_values(struct alter *alter, const struct table_def *def,
     bool may_be_guessed = change->row.type == NULL &&
                           (alter->settings->create_tables || alter->settings->create_columns);
 
-    for (size_t i = 0; row->has_misfit && i < def->count; i++) {
-        if (def->columns[i].misfits > 0 && !cell_has_value(&row->cells[i]) &&
-            row->fields[i].json != NULL && !yyjson_is_null(row->fields[i].json)) {
-            alter_check_misfit(alter, def, &def->columns[i], row->fields[i]);
-        }
-    }
     if (!def->dialect->checks_values || !change_writes_row(change) ||
         !(is_typed || may_be_guessed)) {
         return;

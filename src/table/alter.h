@@ -60,8 +60,11 @@ void alter_reset(struct alter *alter);
 void alter_check_types(struct alter *alter, struct table_def *def, const struct change *change,
                        const struct source_table *source);
 
-/* After row_make has succeeded. Also notices a value that contradicts a guessed type, and a column
- * that output.table.rules = append leaves empty. */
+/* After row_make, also if an exclusion has refused the row. Notices a column that
+ * output.table.rules = append leaves empty. */
+void alter_check_misfits(struct alter *alter, const struct table_def *def, const struct row *row);
+
+/* After row_make has succeeded. Also notices a value that contradicts a guessed type. */
 void alter_check_values(struct alter *alter, const struct table_def *def,
                         const struct change *change, const struct row *row);
 

@@ -349,7 +349,7 @@ static void warn_of_bytes(const struct table_def *def, struct column *column,
     enum { UUID_DIGITS = 32, VERSION_AT = 12, VARIANT_AT = 16 };
     const char *text = cell->text.at;
 
-    if (column->kind == COLUMN_TEXT && !def->is_appended) {
+    if ((column->kind == COLUMN_TEXT || column->kind == COLUMN_JSON) && !def->is_appended) {
         warning_say(WARN_BYTES_AS_TEXT, column->subject,
                     "%s: the column %s is for text, but its field has bytes, so it gets them in "
                     "base64. Give the column a type for bytes, or make it a text in the source. "

@@ -332,6 +332,7 @@ bool row_builder_fill_appended(struct row_builder *builder)
 
     for (size_t i = 0; i < def->count; i++) {
         if (!appending_fill_column(&appending, i)) {
+            builder->row->has_misfit = false; /* the later cells are an earlier record's */
             return false;
         }
     }

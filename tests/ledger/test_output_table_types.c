@@ -122,7 +122,7 @@ static void a_created_column_has_the_first_type_and_takes_all_its_values(void **
     PLAY(NULL, .settings.create_tables = true,
          .records = {"- " TYPED(FIELD("a", "string"), "{'a':'abcd'}"),
                      "- " TYPED(FIELD("a", "bytes"), "{'a':'AAAA'}")},
-         .rows = "'AAAA'; 'abcd'");
+         .rows = "'AAAA'; 'abcd'", .warnings = {"gets them in base64"});
     PLAY(NULL, .settings.create_tables = true,
          .records = {"- " TYPED(FIELD("a", "double"), "{'a':1.5}"),
                      "- " TYPED(FIELD("a", "double"), "{'a':'NaN'}")},
@@ -139,7 +139,7 @@ static void a_table_is_created_by_the_schema_with_the_keys_fields_as_its_key(voi
     PLAY(NULL, TABLES, .records = {"{'id':1} -", ORDER, ORDER}, .rows = "7|'19.99'|1|1.5|NULL",
          .warnings = {"only the latest record", "numbers as text"});
     PLAY(NULL, TABLES, .settings.key = TABLE_KEY_NONE, .records = {ORDER, ORDER},
-         .query = "SELECT id FROM t", .rows = "7; 7");
+         .query = "SELECT id FROM t", .rows = "7; 7", .warnings = {"numbers as text"});
 }
 
 static void without_a_schema_it_is_created_by_the_first_batch(void **state)
@@ -148,7 +148,7 @@ static void without_a_schema_it_is_created_by_the_first_batch(void **state)
     PLAY(NULL, TABLES, .is_one_batch = true,
          .records = {"{'id':1} {'n':1,'never':null,'late':null}", "{'id':2} {'n':1.5,'late':'x'}"},
          .query = CREATED, .rows = "'n'|'ANY'|0; 'late'|'TEXT'|0; 'id'|'INTEGER'|1",
-         .warnings = {"only the latest record", "numbers as text"});
+         .warnings = {"only the latest record"});
     PLAY(NULL, TABLES, .settings.key = TABLE_KEY_KEY, .records = {"k {'n':1}", "k {'n':2}"},
          .rows = "2|'k'");
     PLAY(NULL, TABLES, .records = {"- " INSERT("{'day':20811}"), "- " INSERT("{'day':20812}")},

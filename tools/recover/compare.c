@@ -2,6 +2,7 @@
 
 #include "base/advice.h"
 #include "base/clock.h"
+#include "base/strbuf.h"
 #include "base/text.h"
 #include "parts/serde/serde.h"
 
@@ -246,10 +247,22 @@ bool compare_judge(struct compare *compare, struct err *err)
 /* Without an xmin in the source, only a new comparison tells whether the rows are right. */
 static bool compare_write(struct compare *compare, struct err *err)
 {
-    return diff_repair(compare->diff, err) &&
-           (!compare_needs_stopped_job(compare) ||
-            (diff_look_again(compare->diff, err) && compare_ask_topics(compare, err) &&
-             compare_check_read(compare, err)));
+    struct diff *diff = compare->diff;
+
+    if (!compare_needs_stopped_job(compare)) {
+        return diff_repair(diff, err);
+    }
+    if (diff_repair(diff, err) && diff_look_again(diff, err) && compare_ask_topics(compare, err) &&
+        compare_check_read(compare, err)) {
+        return true;
+    }
+    for (size_t i = 0; i < diff->count; i++) {
+        if (diff_total(diff->tables[i].written) > 0) {
+            strbuf_list(&diff->tables[i].unproven, "; ", "the repair has ended with an error");
+        }
+    }
+    compare->failure_code = err_exit_code(err->kind);
+    return err_wrap(err, "after the rows above were written");
 }
 
 bool compare_run(struct survey *survey, bool is_repair, struct err *err)

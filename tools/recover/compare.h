@@ -32,7 +32,8 @@ struct compare {
     struct strlist others; /* the source's tables that the job doesn't fill */
     struct watch_state *states;
     size_t state_count;
-    int64_t told_ms; /* when progress was last shown */
+    int failure_code; /* the exit code of a repair from MySQL that has failed; else 0 */
+    int64_t told_ms;  /* when progress was last shown */
 
     /* compare_wait.c */
     struct ledger *scratch; /* NULL = no record was read yet. It keeps a registry's schemas */

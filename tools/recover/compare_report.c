@@ -489,6 +489,7 @@ int compare_report(struct compare *compare)
     if (code == 0 && is_strict && report_count(diff, VERDICT_UNPROVEN) > 0) {
         code = EXIT_UNPROVEN;
     }
+    code = compare->failure_code != 0 ? compare->failure_code : code;
     if (line->json) {
         report_json(compare, code);
     } else {

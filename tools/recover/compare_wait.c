@@ -182,6 +182,7 @@ struct proof {
     struct source_position streamed;
     char *streamed_file; /* NULL = there is none */
     int64_t streamed_server_id;
+    struct strlist prefixes; /* of all events. One proves nothing for another connector */
 };
 
 static void proof_note(void *arg, struct survey_partition *partition, const struct change *change)
@@ -194,6 +195,9 @@ static void proof_note(void *arg, struct survey_partition *partition, const stru
 
     (void)partition;
     proof->has_records = true;
+    if (!strlist_has(&proof->prefixes, connector)) {
+        strlist_add(&proof->prefixes, mem_text(connector));
+    }
     if (proof->highest_xid == 0 || xid_is_newer(&proof->looked, source->xid, proof->highest_xid)) {
         proof->highest_xid = source->xid;
     }
@@ -264,7 +268,7 @@ static bool proof_await(struct proof *proof, struct compare *compare, int64_t un
     return false;
 }
 
-/* An event of MySQL proves V9 by its time alone, which says nothing about the server. */
+/* An event of MySQL counts for V9, the proof, by its time alone. That doesn't tell the server. */
 static void proof_judge_server(const struct proof *proof, struct compare *compare)
 {
     const struct command_line *line = &compare->survey->line;
@@ -279,7 +283,7 @@ static void proof_judge_server(const struct proof *proof, struct compare *compar
     diff->is_right_source = line->force;
     diff->is_unproven_server =
         compare->is_repair && !line->force &&
-        (proof->streamed_file == NULL ||
+        (proof->streamed_file == NULL || proof->prefixes.count > 1 ||
          !diff_source_has_event(diff, proof->streamed_file, proof->streamed.order,
                                 proof->streamed_server_id));
 }
@@ -334,6 +338,7 @@ bool compare_await_debezium(struct compare *compare, struct err *err)
     strlist_deinit(&proof.connectors);
     free(proof.latest_row);
     free(proof.streamed_file);
+    strlist_deinit(&proof.prefixes);
     return ok;
 }
 

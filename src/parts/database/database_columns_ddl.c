@@ -114,12 +114,24 @@ static bool columns_warn_of_near_tables(struct postgres *postgres, const struct 
     return ok;
 }
 
+/* Of a CREATE TABLE: the bracket before its comment; NULL = it has none. A column's name may have
+ * any text, but the last statement names only the table and kafka_raw. */
+static const char *statement_find_comment(const char *statement)
+{
+    const char *last = NULL;
+
+    for (const char *at = statement; (at = strstr(at, ")" DDL_COMMENT)) != NULL; at++) {
+        last = at;
+    }
+    return statement[strlen(statement) - 1] == ')' ? NULL : last;
+}
+
 /* An event trigger may give a new table to another role. Without its comment, the table then has
  * the rules of release 0.7, which needed no more rights. */
 static bool columns_run_with_comment(struct postgres *postgres, struct target *target,
                                      const char *statement, struct err *err)
 {
-    const char *comment = target->def == NULL ? strstr(statement, ")" DDL_COMMENT) : NULL;
+    const char *comment = target->def == NULL ? statement_find_comment(statement) : NULL;
     char *first =
         mem_print("%.*s", comment == NULL ? INT_MAX : (int)(comment + 1 - statement), statement);
     bool ok = database_columns_run(postgres, target, first, err);

@@ -427,10 +427,12 @@ def test_a_uuid_is_found_and_repaired_in_each_spelling(shop):
 
 def test_keys_that_no_look_finds_or_that_share_a_uuid_are_unproven(shop):
     shop.fill(f"""CREATE TABLE odd (id varchar(40) PRIMARY KEY); INSERT INTO odd VALUES ('{{{UUID}a}}');
+                  CREATE TABLE label (id enum('{UUID.upper()}A') PRIMARY KEY); INSERT INTO label VALUES (1);
                   CREATE TABLE two (id varchar(40) PRIMARY KEY, n int); INSERT INTO two VALUES ('{UUID}a', 1), (replace('{UUID}a', '-', ''), 2)""",
-              f"CREATE TABLE odd (id uuid PRIMARY KEY); CREATE TABLE two (id uuid PRIMARY KEY, n int); INSERT INTO two VALUES ('{UUID}a', 1)")
+              f"CREATE TABLE odd (id uuid PRIMARY KEY); CREATE TABLE label (id uuid PRIMARY KEY);"
+              f"CREATE TABLE two (id uuid PRIMARY KEY, n int); INSERT INTO two VALUES ('{UUID}a', 1)")
     tables = shop.compare(77)
-    assert tables["odd"]["verdict"] == tables["two"]["verdict"] == "unproven" and "spellings of one UUID" in tables["two"]["error"]
+    assert {table["verdict"] for table in tables.values()} == {"unproven"} and "spellings of one UUID" in tables["two"]["error"]
 
 
 # ── repair ──
@@ -525,6 +527,25 @@ def test_repair_does_not_undo_the_application_s_writes(drifted):
     drifted.copy.run("INSERT INTO t VALUES (10, 'after the move')")
     answer = drifted.recover("repair", "--yes", "--delete", "--force")
     assert answer.code == 77 and "undo its writes" in answer.complaint and len(rows_of(drifted)) == 4, answer
+
+
+def test_a_read_only_source_must_show_that_it_is_no_replica(drifted):
+    try:
+        drifted.source.run("SET GLOBAL read_only = ON")
+        assert_refused(drifted, 77, "is a replica or read-only", "--force")
+        drifted.source.run(f"GRANT {'SLAVE MONITOR' if drifted.is_mariadb else 'REPLICATION CLIENT'} ON *.* TO {drifted.name}")
+        assert drifted.recover("repair", "--yes", "--delete", "--force").code == 0 and rows_of(drifted) == AFTER
+    finally:
+        drifted.source.run("SET GLOBAL read_only = OFF")
+
+
+def test_an_event_during_the_writes_fails_the_repair_in_its_answer_too(drifted):
+    with drifted.copy.holding("LOCK TABLE t IN ROW EXCLUSIVE MODE"):
+        repair = drifted.start("repair", "--wait", 0, "--yes", "--delete", "--force", "--json")
+        drifted.copy.await_rows("SELECT count(*) > 0 FROM pg_stat_activity WHERE wait_event_type = 'Lock'", [(True,)])
+        drifted.produce("t", [drifted.event("t", ["id", "v"], ())])
+    answer = drifted.finish(repair)
+    assert answer.code == answer.json()["exit_code"] == 75 and '"unproven":"the repair has ended' in answer.text, answer
 
 
 def test_a_mistyped_exclusion_stops_a_repair(drifted):

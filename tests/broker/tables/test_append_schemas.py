@@ -542,6 +542,19 @@ def test_a_role_needs_no_rights_for_comments(confluent, kafka, topics, name, tmp
     assert line.column("a") == [1]
 
 
+def test_a_field_s_name_may_look_like_the_table_s_comment(line):
+    line.send_json({"x); COMMENT ON COLUMN y": 1})
+    line.run("--append")
+    assert line.column('"x); COMMENT ON COLUMN y"') == [1]
+
+
+def test_with_an_exclusion_a_column_is_widened_too(line):
+    for kind, price in ("int", 7), ("double", 1.5):
+        line.write(avro(record("shop.Sale", price=kind, card="string")), {"price": price, "card": "made-up"})
+        line.append("-Xoutput.alter.columns=true", "-Xoutput.table.exclude=card")
+    assert line.column("price") == [7, 1.5]
+
+
 def test_a_field_that_hides_the_op_is_warned_of(line):
     event = {"before": None, "after": {"id": 2, "op": "d"}, "source": {"connector": "postgresql"}, "op": "c"}
     line.send_events(('{"id":2}', json.dumps(event)))

@@ -134,7 +134,15 @@ def test_busy_keys_are_judged_at_the_offsets_of_a_stopped_sink(taker, database):
     assert "rows equal: 2, deleted: 1," in said and "later records" not in said and "killed" not in said
     database.run("UPDATE t SET n = 12 WHERE id = 1")
     said = rehearse(job, 77)
-    assert "the column n differs (1)" in said and "was killed" in said
+    assert "the column n differs" in said and "was killed" in said
+
+
+def test_a_row_that_a_killed_sink_may_have_written_is_no_fault(taker, database):
+    job = taker(ORDERS, RECORDS)
+    job.feed(order(1, 12))
+    database.run("UPDATE t SET n = 12 WHERE id = 1")
+    said = rehearse(job, 0)
+    assert "later records change (1)" in said and "was killed" in said
 
 
 def test_a_sink_that_stops_during_the_lookup_may_have_written_up_to_its_new_offsets(taker, database, topics):
