@@ -77,6 +77,13 @@ bool reader_begin(struct reader *reader, const int64_t *from, const int32_t *epo
     return source_begin(reader->source, &batch->definition, reader->readings, reader->count, err);
 }
 
+static bool has_own_fetch_size(const struct config *config)
+{
+    return client_conf_value(config, CLIENT_INPUT, "fetch.max.bytes") != NULL ||
+           client_conf_value(config, CLIENT_INPUT, "max.partition.fetch.bytes") != NULL ||
+           client_conf_value(config, CLIENT_INPUT, "fetch.message.max.bytes") != NULL;
+}
+
 /* A broker gives one response in a round trip, and memory.max.bytes decides its size. */
 static void reader_tell_of_memory(struct reader *reader)
 {
@@ -87,7 +94,7 @@ static void reader_tell_of_memory(struct reader *reader)
 
     if (reader->held_ms >= HELD_MS || distance_ms < DISTANT_MS ||
         reader->config.memory_max_bytes >= MUCH_MEMORY || client_quota_is_exceeded() ||
-        client_conf_value(&reader->config, CLIENT_INPUT, "fetch.max.bytes") != NULL) {
+        has_own_fetch_size(&reader->config)) {
         return;
     }
     for (size_t i = 0; i < reader->count; i++) {

@@ -23,6 +23,7 @@
 
 enum {
     SILENT_MS = 1000,
+    QUOTA_MS_MAX = 120000,
     /* At most so much of the time between two calls counts as waiting for the leader. It is less if
      * something came, since that may have been in the queue for long. */
     CAME_MS = 100,
@@ -187,7 +188,8 @@ static void begin_reading(struct source *source, const char *topic, struct sourc
     source->longest =
         range->until - range->from > source->longest ? range->until - range->from : source->longest;
     if (!partition->assigned || partition->next != range->from ||
-        partition->trouble != SOURCE_FINE) {
+        partition->trouble != SOURCE_FINE ||
+        (partition->is_resumed && partition->compares && range->end_epoch != partition->epoch)) {
         source_unassign(partition);
         source_partition_wait(partition, range->from);
         partition->slow.tried_at = -1;
@@ -358,6 +360,18 @@ void source_reading_end_after(struct source_reading *reading, int64_t offset, in
     reading->done = false;
 }
 
+/* The quota may be another broker's, so it excuses a silence only for a while. */
+static bool is_held_by_quota(struct source_reading *reading)
+{
+    const int64_t now_ms = clock_monotonic_ms();
+
+    if (reading->held_arrivals != reading->arrivals || reading->held_since_ms == 0) {
+        reading->held_arrivals = reading->arrivals;
+        reading->held_since_ms = now_ms;
+    }
+    return client_quota_holds_fetches() && now_ms - reading->held_since_ms < QUOTA_MS_MAX;
+}
+
 /* No record came. Either the position has passed offsets without records, which may be all that the
  * range still had, or there is a wait. */
 static bool wait_on(struct source *source, struct source_reading *reading,
@@ -380,7 +394,7 @@ static bool wait_on(struct source *source, struct source_reading *reading,
         !slow_fetch_look(source, reading, taken, &is_owed, err)) {
         return false;
     }
-    is_owed &= !client_quota_holds_fetches();
+    is_owed &= !is_held_by_quota(reading);
     source_reading_asked(reading, partition->seen > seen, is_owed, clock_monotonic_ms());
     reading->is_slow =
         reading->silent_ms >= source->silent_ms || reading->waited_ms > source->waited_ms;

@@ -172,7 +172,7 @@ struct source_partition *source_partition(struct source *source, const char *top
 
 /* ── assigning ───────────────────────────────────────────────────────────────────────────────── */
 
-void source_assign(struct source_partition *partition, int64_t next, int32_t epoch)
+static void assign(struct source_partition *partition, int64_t next, int32_t epoch, bool resumes)
 {
     bool compares = next > 0 && epoch >= 0;
     rd_kafka_topic_partition_t *assignment;
@@ -180,11 +180,22 @@ void source_assign(struct source_partition *partition, int64_t next, int32_t epo
     source_unassign(partition);
     assignment = rd_kafka_topic_partition_list_add(partition->consumer->to_assign, partition->topic,
                                                    partition->partition);
-    assignment->offset = compares ? next - 1 : next;
+    assignment->offset = compares && !resumes ? next - 1 : next;
     assignment->opaque = partition;
     source_partition_assigned(partition, next, epoch, compares);
+    partition->is_resumed = resumes;
     partition->to_apply = true;
     partition->consumer->assigned++;
+}
+
+void source_assign(struct source_partition *partition, int64_t next, int32_t epoch)
+{
+    assign(partition, next, epoch, false);
+}
+
+void source_resume(struct source_partition *partition)
+{
+    assign(partition, partition->next, partition->epoch, true);
 }
 
 void source_unassign(struct source_partition *partition)

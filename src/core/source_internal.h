@@ -92,6 +92,7 @@ struct source_partition *source_find(const struct source *source, const char *to
  * A partition is read from `next` on; nothing of an earlier assignment is kept. If the leader epoch
  * of the record before is known, that record is fetched, too, and compared. */
 void source_assign(struct source_partition *partition, int64_t next, int32_t epoch);
+void source_resume(struct source_partition *partition);   /* at its `next`, without that record */
 void source_unassign(struct source_partition *partition); /* does nothing when it isn't assigned */
 MUST_CHECK bool source_apply(struct source *source, struct err *err);
 

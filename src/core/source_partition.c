@@ -207,7 +207,7 @@ static void note_trouble(struct source_partition *partition, const char *text)
 
     if (strstr(text, truncated) != NULL) {
         partition->trouble = SOURCE_DIVERGED;
-    } else if (partition->compares) {
+    } else if (partition->compares && !partition->is_resumed) {
         partition->trouble = SOURCE_UNSURE; /* `next` may be there */
     } else {
         partition->trouble = SOURCE_OUT_OF_RANGE;
@@ -230,7 +230,7 @@ void source_partition_pass(struct source_partition *partition, int64_t offset)
  * While another log may be read, that isn't believed. */
 static void raise_seen(struct source_partition *partition, int64_t offset)
 {
-    if (offset > partition->seen && partition->compares) {
+    if (offset > partition->seen && partition->compares && !partition->is_resumed) {
         partition->trouble = SOURCE_UNSURE;
     } else if (offset > partition->seen) {
         source_partition_pass(partition, offset);

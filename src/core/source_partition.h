@@ -52,6 +52,9 @@ struct source_partition {
     int64_t event_position; /* the highest position that an event explains; −1 = none */
 
     bool compares; /* the assignment began with the record before `next`: is it still the same? */
+    /* It began at `next`, and only that record's epoch is compared. In a batch, the plan has seen
+     * that the leader's epoch is still `epoch`. */
+    bool is_resumed;
     enum source_trouble trouble;
     char *text; /* why there is trouble, or was */
 

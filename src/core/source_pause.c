@@ -7,6 +7,9 @@
  * The lead is long enough to fetch what has come meanwhile. So the batch finds its records there,
  * and neither its latency nor its processing time grows.
  *
+ * The record before a partition's next one isn't fetched again, as its whole record batch would
+ * come at each tick. The leader's epoch shows that the log is the same (source_begin).
+ *
  * fetch.min.bytes can't do this: it is fixed for a client's life, and a resting consumer must hear
  * of a single record at once. */
 #include "core/source_internal.h"
@@ -18,6 +21,7 @@ enum {
     PARTITION_RECORDS_MIN = 4,
     RECORDS_MIN = 32,
 
+    INTERVAL_MS_MAX = 2000, /* a record that is deleted before it is fetched is lost */
     LEAD_MS_MIN = 10,
     LEAD_ROUND_TRIPS = 2,
     BYTES_A_MS = 200 << 10,
@@ -47,20 +51,22 @@ static bool may_pause(const struct source *source)
     const int64_t partitions = (int64_t)source->consumers[0]->assigned;
 
     return source->consumer_count == 1 && source->pace == SOURCE_BETWEEN &&
+           source->config->batch_interval_ms <= INTERVAL_MS_MAX &&
            source->batch_offsets >= RECORDS_MIN &&
            source->batch_offsets >= PARTITION_RECORDS_MIN * partitions && client_is_patched() &&
            client_conf_value(source->config, CLIENT_INPUT, "fetch.min.bytes") == NULL &&
            client_conf_value(source->config, CLIENT_INPUT, "fetch.wait.max.ms") == NULL;
 }
 
+/* A partition that has records and wasn't in the batch may be paused, or another member's. */
 static bool pause_all(struct source *source, struct err *err)
 {
     for (size_t i = 0; i < source->partition_count; i++) {
         struct source_partition *partition = source->partitions[i];
 
         if (partition->assigned && partition->trouble == SOURCE_FINE) {
+            partition->is_paused = partition->in_batch || source_partition_near_end(partition, 0);
             source_unassign(partition);
-            partition->is_paused = true;
         }
     }
     return source_apply(source, err);
@@ -74,7 +80,7 @@ static bool resume_all(struct source *source, struct err *err)
         struct source_partition *partition = source->partitions[i];
 
         if (partition->is_paused) {
-            source_assign(partition, partition->next, partition->epoch);
+            source_resume(partition);
         }
     }
     return source_apply(source, err);

@@ -21,7 +21,9 @@ struct source_reading {
     int64_t waited_ms; /* in this batch */
     int64_t silent_ms; /* … since something last came */
     uint64_t arrivals; /* how often something came */
-    bool is_slow;      /* one of these times is long: parts/slow_fetch/ has to look */
+    int64_t held_since_ms;  /* since when nothing has come, also under a quota; 0 = unknown */
+    uint64_t held_arrivals; /* `arrivals` by then */
+    bool is_slow;           /* one of these times is long: parts/slow_fetch/ has to look */
     struct slow_fetch_reading slow;
 };
 

@@ -232,7 +232,7 @@ bool topics_wait(struct topics *topics, struct err *err)
         }
         topics->searched_ms = 0; /* a pattern may find it no longer */
         wait_tell("%s", missing.text);
-        loop_wait(&topics->runtime->loop, MISSING_PAUSE_MS);
+        loop_sleep(&topics->runtime->loop, MISSING_PAUSE_MS);
         if (patience.stopped(patience.arg)) {
             return err_set(err, ERR_STOPPED, 0, "asked to stop while waiting for topics");
         }

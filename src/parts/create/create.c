@@ -202,7 +202,7 @@ static bool create_await(struct topics *topics, const char *topic, int32_t parti
         if (clock_monotonic_ms() >= end_ms) {
             return create_refuse(topics->config, &topics->metadata, topic, err);
         }
-        loop_wait(&topics->runtime->loop, MADE_PAUSE_MS);
+        loop_sleep(&topics->runtime->loop, MADE_PAUSE_MS);
         if (!wait_check(&wait, err) || !topic_sides_refresh(&topics->metadata, &patience, err)) {
             return false;
         }

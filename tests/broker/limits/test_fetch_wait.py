@@ -1,6 +1,7 @@
 """How long a leader may keep a Fetch request that has nothing to bring (librdkafka/fetch-wait.patch): short while a
 batch is read, long at rest; and at rest a tick asks no broker, but whatever comes is delivered at the next one."""
 
+import concurrent.futures
 import itertools
 import struct
 import time
@@ -150,9 +151,31 @@ def test_a_job_that_keeps_up_fetches_only_around_its_ticks(at_proxy, own):
     job.assert_exactly_once(2200)
 
 
-def test_one_notice_names_the_memory_that_holds_a_distant_backlog(at_proxy, proxied):
-    job, _ = at_proxy(**{"batch.interval.ms": 0, "batch.max.records": 20_000})
-    proxied[1].add(delay(0.1), api=[Api.FETCH, Api.LIST_OFFSETS], client=job.name, times=None)
+def test_a_pause_fetches_no_old_record_again_and_passes_aborted_ones(at_proxy):
+    job, fetches = at_proxy(**{"batch.interval.ms": 1000, "log.level": "debug"})
+    topic = next(iter(job.inputs))
+    job.feed(400, size=1000, style="plain", topics={topic: [0]})
+    job.service.start()
+    job.await_relayed(400)
+    job.feed(200, first=400, rate=200, topics={topic: [1]})
+    job.feed(200, first=600, topics={topic: [2]})
+    job.await_relayed(800)
+    begun = len(fetches.hits)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        feeding = pool.submit(job.feed, 800, first=800, rate=200, topics={topic: [1]})
+        time.sleep(1.5)
+        job.feed(20, first=1600, topics={topic: [2]}, transaction=10, abort_every=1)
+        feeding.result()
+    job.await_relayed(1620)
+    job.service.stop()
+    assert sum(len(request.answer or b"") for request in fetches.hits[begun:]) < 400_000 and "asking the leader" not in job.service.log()
+
+
+def test_one_notice_names_the_memory_that_holds_a_distant_backlog(proxied, peer, new_job):
+    kafka, proxy = proxied
+    job = new_job(at=peer.at(kafka.bootstrap))
+    job.service.settings.update({"bootstrap.servers": kafka.proxied_bootstrap, "batch.interval.ms": 0, "batch.max.records": 20_000})
+    proxy.add(delay(answer_s=0.1), api=[Api.FETCH, Api.LIST_OFFSETS], client=job.name, times=None)
     job.feed(100_000, size=600, style="plain")
     assert job.service.run("--until-end") == 0
     assert job.service.log().count("try memory.max.bytes = 256MiB") == 1, job.service.log_tail()
