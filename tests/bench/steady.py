@@ -9,7 +9,8 @@ sqlite    rows for a table of the ledger
 shared    a mirror with group.share, and one member
 streams   Kafka Streams' mirror with exactly_once_v2 and its defaults
 
-Records are JSON of 400 bytes, in 12 partitions. A proxy counts the job's requests. The job first gets records until
+Records are JSON of 400 bytes, in 12 partitions. A proxy counts the job's requests. It also slows them down, which saves a
+job that fetches all the time some CPU time: compare that with --direct. The job first gets records until
 it has caught up. Then CPU time, requests and latency count for --seconds. Latency is as in far_brokers.py; a table of
 the ledger has none. With --before, each of our jobs also runs with that build, by turns.
 
@@ -76,6 +77,9 @@ def exact_cpu_s(pid: int) -> float:
 
 
 class Bench(far_brokers.Bench):
+    def feed(self, topic: str, partitions: int, count: int, rate: int = 0) -> None:
+        self.topics("feed", topics={topic: list(range(partitions))}, count=count, rate=rate, size=400, style="json", codec=self.asked.codec)
+
     def command(self, case: Case, command: list[str], source: str, output: str, folder: pathlib.Path) -> list[str]:
         if case.job == "streams":
             stage = types.SimpleNamespace(folder=folder, kafka=types.SimpleNamespace(bootstrap=self.kafka.proxied_bootstrap))
@@ -145,6 +149,8 @@ def main() -> int:
     parser.add_argument("--rates", nargs="+", type=int, default=[100, 2000, 20_000], help="records a second")
     parser.add_argument("--interval", type=int, default=1000, help="batch.interval.ms")
     parser.add_argument("--delay", type=int, default=0, help="of the broker's answers, in ms")
+    parser.add_argument("--codec", default="none", help="of the input")
+    parser.add_argument("--direct", action="store_true", help="without the proxy, so no request is counted")
     parser.add_argument("--set", nargs="+", default=[])
     parser.add_argument("--seconds", type=int, default=15)
     parser.add_argument("--rounds", type=int, default=3)
@@ -157,6 +163,8 @@ def main() -> int:
     runs = collections.defaultdict(list)
     with (Kafka(memory="1g", proxied=True) as kafka, Counter(kafka.proxied_port, 0, kafka.proxy_port) as far,
           Postgres(track_commit_timestamp="on") as server, contextlib.closing(Peer().start()) as peer):
+        if asked.direct:
+            kafka = types.SimpleNamespace(proxied_bootstrap=kafka.bootstrap, bootstrap=kafka.bootstrap)
         bench = Bench(asked, kafka, far, peer.at(kafka.bootstrap), server.create("shop"))
         bench.steady(Case("transactional", 2000))   # the broker's code gets compiled
         for case in cases * asked.rounds:
