@@ -502,7 +502,10 @@ void targets_warn_of_entries(struct targets *targets)
     size_t read_topics = 0;
 
     targets_warn_of_match(targets);
-    for (size_t i = 0; i < targets->topic_count && targets->topics[i]->map != NULL; i++) {
+    for (size_t i = 0; i < targets->topic_count; i++) {
+        if (targets->topics[i]->map == NULL) {
+            return; /* the job has no mapping */
+        }
         read_topics += targets->topics[i]->map->has_records ? 1 : 0;
     }
     if (is_due || read_topics > targets->read_topics) {

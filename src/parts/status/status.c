@@ -111,10 +111,15 @@ static int64_t waiting_of(const struct job *job)
     return job->database == NULL ? -1 : database_waiting(job->database);
 }
 
+static bool job_is_standby(const struct job *job)
+{
+    return job->ledger_topic != NULL && ledger_topic_is_standby(job->ledger_topic);
+}
+
 static void status_describe(const struct job *job, char text[SD_NOTIFY_STATUS_SIZE])
 {
     const char *trouble = job->status->trouble.text;
-    const bool is_standby = ledger_topic_is_standby(job->ledger_topic);
+    const bool is_standby = job_is_standby(job);
     const char *mood = "";
     char work[WORK_SIZE];
 
@@ -186,7 +191,7 @@ static void tell_state(struct job *job)
     status_describe(job, text);
     sd_notify_status(&status->notify, text);
     if (status->http != NULL) {
-        const bool is_up = status->started || ledger_topic_is_standby(job->ledger_topic);
+        const bool is_up = status->started || job_is_standby(job);
 
         http_state(status->http, is_up && !trouble->held_up, text);
     }
@@ -248,8 +253,8 @@ static void write_metrics(struct job *job, bool up, int exit_code)
         .has_pipeline = job->pipeline != NULL,
         .has_topic = job->ledger_topic != NULL,
         .lacks_ledger = runtime->ledger == NULL,
-        .standby = ledger_topic_is_standby(job->ledger_topic),
-        .topic_bytes = ledger_topic_sent_bytes(job->ledger_topic),
+        .standby = job_is_standby(job),
+        .topic_bytes = job->ledger_topic == NULL ? 0 : ledger_topic_sent_bytes(job->ledger_topic),
         .figures = status->figures,
         .inputs = job->topics.inputs.items,
         .ages = status->ages.items,
