@@ -82,7 +82,7 @@ class Server:
         self.port, = free_ports(1)
         self.process = None
         self.admin = Database(self, "mysql")
-        self.options = ["--no-defaults", f"--datadir={self.dir / 'data'}", f"--user={getpass.getuser()}",
+        self.options = ["--no-defaults", f"--datadir={self.dir / 'data'}", f"--tmpdir={self.dir}", f"--user={getpass.getuser()}",
                         "--innodb-flush-log-at-trx-commit=0", *self.SMALL_FILES]
         self.authority, self.more_options = authority, list(options)
         if authority:
