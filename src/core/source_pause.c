@@ -1,5 +1,5 @@
 /* A job that keeps up fetches only around its ticks. A leader answers a fetch as soon as it has one
- * record, so fetching all the time costs a request for each record, which then waits for the tick.
+ * record. Fetching all the time would cost a request for each, though it then waits for the tick.
  *
  *     tick            source_pause: unassigned            assigned again   tick
  *      │ the batch │                                      │◄── lead_ms ──►│
