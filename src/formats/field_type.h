@@ -69,6 +69,7 @@ struct field_type {
     bool is_masked;             /* Debezium masks, hashes or truncates its values */
     bool shows_masks;           /* of a struct: its format would tell `is_masked` of a member */
     bool has_unusable_scale;    /* a decimal that has kept its base kind for that reason */
+    bool has_bytes;             /* of a union, which is FIELD_ANY: a branch is bytes, or has some */
     bool was_number;            /* a time that Avro has as a number, and its decoder as a text */
     const char *extension_type; /* the type of PostGIS or pgvector that it stands for; static */
     char *labels;               /* of Debezium's Enum, with commas between; else NULL */

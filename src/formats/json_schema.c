@@ -294,9 +294,19 @@ void json_schema_free(struct json_schema *schema)
 
 const char *json_schema_name(const struct json_schema *schema)
 {
-    yyjson_val *root = yyjson_doc_get_root(schema->files[schema->count - 1].doc);
+    const struct json_file *file = &schema->files[schema->count - 1];
+    yyjson_val *root = yyjson_doc_get_root(file->doc);
+    const char *title = yyjson_get_str(yyjson_obj_get(root, "title"));
+    const char *reference = yyjson_get_str(yyjson_obj_get(root, "$ref"));
 
-    return yyjson_get_str(yyjson_obj_get(root, "title"));
+    if (title != NULL) {
+        return title;
+    }
+    if (reference == NULL) {
+        return yyjson_get_str(yyjson_obj_get(root, "$id"));
+    }
+    title = yyjson_get_str(yyjson_obj_get(json_follow(reference, &file), "title"));
+    return title != NULL ? title : reference;
 }
 
 void json_schema_fields(const struct json_schema *schema, struct field_type *type)

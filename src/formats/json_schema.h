@@ -14,7 +14,8 @@ struct json_schema;
 struct json_schema *json_schema_new(const struct schema_file *files, size_t count);
 void json_schema_free(struct json_schema *schema); /* accepts NULL */
 
-/* Its `title`, which lives as long as the schema; NULL = it has none. */
+/* Its `title`. Without one: the title behind its `$ref`, that `$ref`, or its `$id`. The text lives
+ * as long as the schema; NULL = there is none. */
 const char *json_schema_name(const struct json_schema *schema);
 
 /* Fills a zero type, which borrows nothing. What can't be read or found is FIELD_ANY. */

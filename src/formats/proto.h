@@ -66,18 +66,24 @@ void proto_put_index(const struct proto_message *message, struct buffer *datum);
 /* Fills a zero type with what the schema says about the message's JSON. It borrows nothing. */
 void proto_fields(const struct proto_message *message, struct field_type *type);
 
-/* A field that a record has, and the schema lacks. */
-struct proto_unknown {
-    const struct proto_message *message; /* NULL = there is none */
-    uint32_t number;
+/* What the JSON lacks of a record, since its producer has another version of the schema. */
+struct proto_losses {
+    size_t count; /* further losses aren't listed */
+    struct proto_loss {
+        enum proto_loss_kind {
+            PROTO_UNKNOWN_FIELD,
+            PROTO_WIDER_INTEGER,  /* only its lower bits count */
+            PROTO_SEVERAL_VALUES, /* of a field that isn't repeated, or of a oneof */
+        } kind;
+        const struct proto_message *message;
+        uint32_t number; /* of the field */
+    } items[16];
 };
 
 /* Appends the message as a JSON object. ERR_CONTENT: the bytes are no such message, or past a limit
- * (decoded.h, proto_types.h); nothing is appended then. *unknown_out: the last field that is
- * left out; may be NULL. */
+ * (decoded.h, proto_types.h); nothing is appended then. `losses` is filled, and may be NULL. */
 MUST_CHECK bool proto_decode(const struct proto_message *message, const void *datum, size_t size,
-                             struct buffer *json, struct proto_unknown *unknown_out,
-                             struct err *err);
+                             struct buffer *json, struct proto_losses *losses, struct err *err);
 
 /* Appends the message's bytes, fields by number as Google's serializers do. null is the same as no
  * field. A bool may be 0 or 1, as SQLite knows no other, and a number may be in quotes.

@@ -10,6 +10,7 @@
  * The limits are looked at after each message and each value of a list. Between two looks the JSON
  * grows by no more than the record's bytes and one message's names and defaults give. */
 #include "formats/json_map.h"
+#include "base/count.h"
 #include "formats/proto_forms.h"
 
 #include "base/mem.h"
@@ -36,7 +37,7 @@ struct decoder {
     size_t size_max; /* of `json`; less while put_parts holds copies */
     size_t steps, steps_max;
     struct json_map_keys keys;
-    struct proto_unknown unknown;
+    struct proto_losses *losses; /* NULL = nobody asks */
 };
 
 static bool put_message(struct decoder *decoder, const struct proto_message *message,
@@ -56,6 +57,41 @@ static bool other_type(const struct decoder *decoder, const struct proto_message
     return err_set(decoder->err, ERR_CONTENT, 0,
                    "the field '%s' of %s was written with another type than the schema has",
                    field->name, message->name);
+}
+
+static void note_loss(const struct decoder *decoder, enum proto_loss_kind kind,
+                      const struct proto_message *message, uint32_t number)
+{
+    struct proto_losses *losses = decoder->losses;
+
+    if (losses == NULL || losses->count == COUNT(losses->items)) {
+        return;
+    }
+    for (size_t i = 0; i < losses->count; i++) {
+        if (losses->items[i].message == message && losses->items[i].number == number) {
+            return;
+        }
+    }
+    losses->items[losses->count++] =
+        (struct proto_loss){.kind = kind, .message = message, .number = number};
+}
+
+/* All integers are varints of up to 64 bits, so a producer may widen a field's type. */
+static void check_width(const struct decoder *decoder, const struct proto_message *message,
+                        const struct proto_field *field, uint64_t bits)
+{
+    bool is_cut = false;
+
+    if (field->type == PROTO_INT32 || field->type == PROTO_ENUM) {
+        is_cut = (int64_t)bits != (int32_t)bits;
+    } else if (field->type == PROTO_UINT32 || field->type == PROTO_SINT32) {
+        is_cut = bits > UINT32_MAX;
+    } else if (field->type == PROTO_BOOL) {
+        is_cut = bits > 1;
+    }
+    if (is_cut) {
+        note_loss(decoder, PROTO_WIDER_INTEGER, message, field->number);
+    }
 }
 
 /* ---- values ---- */
@@ -139,8 +175,8 @@ static bool put_value(struct decoder *decoder, const struct proto_field *field,
 /* ---- lists and maps ---- */
 
 /* Numbers in a row, without tags. */
-static bool put_packed(struct decoder *decoder, const struct proto_field *field,
-                       const struct proto_value *all)
+static bool put_packed(struct decoder *decoder, const struct proto_message *message,
+                       const struct proto_field *field, const struct proto_value *all)
 {
     struct proto_bytes in = proto_contents(all);
     struct proto_value value = {0};
@@ -154,6 +190,7 @@ static bool put_packed(struct decoder *decoder, const struct proto_field *field,
             return err_set(decoder->err, ERR_CONTENT, 0,
                            "the numbers of the field '%s' are damaged", field->name);
         }
+        check_width(decoder, message, field, value.bits);
         buffer_put(decoder->json, ",", 1);
         if (!put_value(decoder, field, &value, 0) || !within_limits(decoder)) {
             return false;
@@ -188,7 +225,10 @@ static bool put_entry(struct decoder *decoder, const struct proto_message *entry
             if (value.wire != fields[value.number - 1]->wire) {
                 return other_type(decoder, entry, fields[value.number - 1]);
             }
+            check_width(decoder, entry, fields[value.number - 1], value.bits);
             values[value.number - 1] = value;
+        } else {
+            note_loss(decoder, PROTO_UNKNOWN_FIELD, entry, value.number);
         }
     }
     quoted = fields[0]->type == PROTO_STRING;
@@ -215,8 +255,8 @@ static bool next_value(struct decoder *decoder, const struct proto_field *field,
     return false;
 }
 
-static bool put_repeated(struct decoder *decoder, const struct proto_field *field,
-                         const struct slot *slot, unsigned depth)
+static bool put_repeated(struct decoder *decoder, const struct proto_message *message,
+                         const struct proto_field *field, const struct slot *slot, unsigned depth)
 {
     struct proto_bytes in = {.at = slot->from, .end = slot->to};
     const size_t start = decoder->json->size;
@@ -228,7 +268,7 @@ static bool put_repeated(struct decoder *decoder, const struct proto_field *fiel
         if (field->map) {
             ok = put_entry(decoder, field->message, proto_contents(&value), depth + 1);
         } else if (value.wire != field->wire) {
-            ok = put_packed(decoder, field, &value);
+            ok = put_packed(decoder, message, field, &value);
         } else {
             buffer_put(decoder->json, ",", 1);
             ok = put_value(decoder, field, &value, depth);
@@ -275,15 +315,17 @@ static bool fits(const struct proto_field *field, enum proto_wire_type wire)
            (wire == PROTO_SIZED && field->repeated && field->wire != PROTO_GROUP_BEGIN);
 }
 
-/* A member of a oneof takes the place of the one that came before it. */
-static void choose_member(struct slot *slots, uint32_t oneof, uint32_t member)
+/* A member of a oneof takes the place of the one that came before it. True: there was one. */
+static bool choose_member(struct slot *slots, uint32_t oneof, uint32_t member)
 {
     const uint32_t before = slots[oneof].chosen;
 
-    if (before != PROTO_NONE && before != member) {
-        slots[before].from = NULL;
-    }
     slots[oneof].chosen = member;
+    if (before == PROTO_NONE || before == member) {
+        return false;
+    }
+    slots[before].from = NULL;
+    return true;
 }
 
 /* Notes where each field stands. */
@@ -298,6 +340,7 @@ static bool find_fields(struct decoder *decoder, const struct proto_message *mes
     }
     while (in.at < in.end) {
         const uint8_t *from = in.at;
+        const struct proto_field *field = NULL;
         struct slot *slot = &unknown;
         uint32_t number;
         enum proto_wire_type wire;
@@ -308,17 +351,19 @@ static bool find_fields(struct decoder *decoder, const struct proto_message *mes
         }
         found = proto_numbers_find(&message->by_number, number);
         if (found != PROTO_NONE) {
+            field = &message->fields[found];
             slot = &slots[found];
-            if (!fits(&message->fields[found], wire)) {
-                return other_type(decoder, message, &message->fields[found]);
-            }
-            if (message->fields[found].oneof != PROTO_NONE) {
-                choose_member(slots, message->fields[found].oneof, found);
+            if (!fits(field, wire)) {
+                return other_type(decoder, message, field);
             }
             slot->several = slot->from != NULL;
             slot->from = slot->several ? slot->from : from;
+            if ((field->oneof != PROTO_NONE && choose_member(slots, field->oneof, found)) ||
+                (slot->several && !field->repeated)) {
+                note_loss(decoder, PROTO_SEVERAL_VALUES, message, number);
+            }
         } else {
-            decoder->unknown = (struct proto_unknown){.message = message, .number = number};
+            note_loss(decoder, PROTO_UNKNOWN_FIELD, message, number);
         }
         slot->last.number = number;
         slot->last.wire = wire;
@@ -329,6 +374,9 @@ static bool find_fields(struct decoder *decoder, const struct proto_message *mes
                                message->name);
             }
             return proto_refuse_bytes(message, decoder->err);
+        }
+        if (wire == PROTO_VARINT && field != NULL) {
+            check_width(decoder, message, field, slot->last.bits);
         }
         slot->to = in.at;
     }
@@ -346,11 +394,11 @@ static void put_text(struct buffer *json, struct proto_text text)
     }
 }
 
-static bool put_field(struct decoder *decoder, const struct proto_field *field,
-                      const struct slot *slot, unsigned depth)
+static bool put_field(struct decoder *decoder, const struct proto_message *message,
+                      const struct proto_field *field, const struct slot *slot, unsigned depth)
 {
     if (field->repeated) {
-        return put_repeated(decoder, field, slot, depth);
+        return put_repeated(decoder, message, field, slot, depth);
     }
     return slot->several && field->message != NULL ? put_parts(decoder, field, slot, depth)
                                                    : put_value(decoder, field, &slot->last, depth);
@@ -369,7 +417,7 @@ static bool put_fields(struct decoder *decoder, const struct proto_message *mess
         } else {
             put_text(decoder->json, field->key);
             ok = field->repeated || slots[i].several
-                     ? put_field(decoder, field, &slots[i], depth)
+                     ? put_field(decoder, message, field, &slots[i], depth)
                      : put_value(decoder, field, &slots[i].last, depth);
         }
     }
@@ -392,7 +440,7 @@ static bool put_bare(struct decoder *decoder, const struct proto_message *messag
             proto_put_value_number(decoder->json, slots[i].last.bits);
             return true;
         }
-        return put_field(decoder, field, &slots[i], depth);
+        return put_field(decoder, message, field, &slots[i], depth);
     }
     if (first->absent.size == 0) {
         buffer_put(decoder->json, "null", 4);
@@ -491,7 +539,7 @@ static bool put_message(struct decoder *decoder, const struct proto_message *mes
 }
 
 bool proto_decode(const struct proto_message *message, const void *datum, size_t size,
-                  struct buffer *json, struct proto_unknown *unknown_out, struct err *err)
+                  struct buffer *json, struct proto_losses *losses, struct err *err)
 {
     struct slot slots[SLOTS]; /* clearing them would cost as much as half a record */
     const size_t start = json->size;
@@ -501,15 +549,18 @@ bool proto_decode(const struct proto_message *message, const void *datum, size_t
         .slots = slots,
         .size_max = start + decoded_bytes_max(size),
         .steps_max = proto_steps_max(size),
+        .losses = losses,
     };
     const struct proto_value all = {.contents = datum, .bits = size};
-    bool ok = put_message(&decoder, message, proto_contents(&all), 1);
+    bool ok;
 
+    if (losses != NULL) {
+        losses->count = 0;
+    }
+    ok = put_message(&decoder, message, proto_contents(&all), 1);
     json_map_deinit(&decoder.keys);
     if (!ok) {
         json->size = start;
-    } else if (unknown_out != NULL) {
-        *unknown_out = decoder.unknown;
     }
     return ok;
 }

@@ -343,7 +343,7 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
         return table_run_set_aside(table_run, record, row->fault, err);
     }
     target_warnings_row(target, settings, change, row, record);
-    append_warn_of_types(target->def, change, &topic->first_type);
+    event_types_observe(&topic->types, target->def, change, row);
     if (!is_usual && target->run_records == 1 && !target_may_be_envelope(change->row.json)) {
         row_keep_usual(row, target->def, change);
     }

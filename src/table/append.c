@@ -141,50 +141,6 @@ bool append_add_columns(struct ddl *ddl, const struct table_def *def, const stru
     return lacks;
 }
 
-/* As after pg_dump --no-comments, or if the role could create the table, but not comment on it. */
-static bool table_has_lost_comment(const struct table_def *def)
-{
-    const struct column *column = table_def_column(def, "kafka_schema", strlen("kafka_schema"), 0);
-
-    return !def->dialect->is_ledger && column != NULL && !column->has_field;
-}
-
-/* kafka_raw has the name of a schema in Connect's envelope. */
-void append_warn_of_types(const struct table_def *def, const struct change *change, uint64_t *first)
-{
-    struct ddl ddl = {0};
-    struct ddl_column *column;
-    char *statement = NULL;
-    uint64_t type;
-
-    if (!def->is_appended || def->parts[FROM_SCHEMA] != NULL || change->schema_name == NULL ||
-        (!change->is_decoded && (def->map == NULL || !def->map->may_exclude))) {
-        return;
-    }
-    type = warning_subject(change->schema_name);
-    *first = *first == 0 ? type : *first;
-    if (type == *first || !warning_is_due(WARN_UNKNOWN_EVENT_TYPE, def->subject)) {
-        return;
-    }
-    column = ddl_add_part(&ddl, def, def->dialect, FROM_SCHEMA);
-    if (column != NULL) {
-        column->has_comment = true;
-        statement = ddl_statement(&ddl, def, def->name, def->dialect);
-    } else if (table_has_lost_comment(def)) {
-        statement =
-            mem_print("COMMENT ON COLUMN %s.kafka_schema IS '" DDL_RULES_0_8 "'", def->name);
-    }
-    warning_say(WARN_UNKNOWN_EVENT_TYPE, def->subject,
-                "%s doesn't tell the types of its events, and '%s' has several, such as %.200s. "
-                "%sTo keep them from now on, %s%s",
-                def->name, change->topic, change->schema_name,
-                def->dialect->is_ledger ? DIALECT_STOP_FIRST : "",
-                statement != NULL ? "run: " : "fill a new table with another job.name",
-                statement != NULL ? statement : "");
-    free(statement);
-    ddl_deinit(&ddl);
-}
-
 bool append_check_format(const struct config *config, const struct change *change, struct err *err)
 {
     enum { FRAMING_BYTES = 5 }; /* a zero, and the schema's id */

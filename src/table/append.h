@@ -27,11 +27,6 @@ void append_read_event(struct change *change, const struct table_def *def,
  * there are some. */
 bool append_add_columns(struct ddl *ddl, const struct table_def *def, const struct change *change);
 
-/* Warns if the table has no kafka_schema, and the topic has two types of values. *first: the
- * topic's first type, which the caller keeps; 0 at first. */
-void append_warn_of_types(const struct table_def *def, const struct change *change,
-                          uint64_t *first);
-
 /* For a record whose table is missing. ERR_DECISION: value.format may have been forgotten. */
 MUST_CHECK bool append_check_format(const struct config *config, const struct change *change,
                                     struct err *err);

@@ -12,6 +12,7 @@
 #include "table/alter.h"
 #include "table/ddl.h"
 #include "table/drift.h"
+#include "table/event_types.h"
 #include "table/row.h"
 
 /* State for the warnings about columns without a field, and fields without a column. */
@@ -64,9 +65,9 @@ struct topic_target {
     struct field_map *map; /* NULL = there is no mapping */
     struct drift drift;
     struct repeats repeats;
-    uint64_t first_type; /* for append_warn_of_types */
-    bool is_loaded;      /* these two have what the ledger has, unless they have changed since */
-    bool is_published;   /* oncesink_source has the description in `drift`, too */
+    struct event_types types;
+    bool is_loaded;    /* these three have what the ledger has, unless they have changed since */
+    bool is_published; /* oncesink_source has the description in `drift`, too */
 };
 
 struct targets {

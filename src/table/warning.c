@@ -1,9 +1,9 @@
 #include "table/warning.h"
 
 #include "base/hash.h"
+#include "base/hash_set.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/search.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -94,6 +94,7 @@ const struct warning_row WARNINGS[WARNING_COUNT] = {
     [WARN_MIXED_FIELDS] = {"mixed-fields", WARNING_TABLE_METRIC, WARNING_ONCE},
     [WARN_NUMBER_AS_TEXT] = {"number-as-text", WARNING_TABLE_METRIC, WARNING_ONCE},
     [WARN_BYTES_AS_TEXT] = {"bytes-as-text", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_STRING_OR_BYTES] = {"string-or-bytes", WARNING_TABLE_METRIC, WARNING_ONCE},
     [WARN_SWAPPED_UUID] = {"swapped-uuid", WARNING_TABLE_METRIC, WARNING_ONCE},
     [WARN_CUT_TIME] = {"cut-time", WARNING_TABLE_METRIC, WARNING_ONCE},
     [WARN_INVALID_UTF8] = {"invalid-utf8", WARNING_TABLE_METRIC, WARNING_EACH_TIME},
@@ -120,10 +121,7 @@ const struct warning_row WARNINGS[WARNING_COUNT] = {
 };
 
 static struct {
-    struct said {
-        uint64_t *subjects; /* sorted */
-        size_t count;
-    } said[WARNING_COUNT];
+    struct hash_set said[WARNING_COUNT]; /* their subjects */
     int64_t renewal_ms;
     struct pending_warning *pending;
     size_t pending_count;
@@ -147,36 +145,16 @@ uint64_t warning_subject(const char *text)
 
 /* ---- what was said ---- */
 
-/* The subject's index, or else where it would be. */
-static size_t said_search(const struct said *said, uint64_t subject)
-{
-    struct search search = {.until = said->count};
-
-    while (search_next(&search)) {
-        search_narrow(&search, said->subjects[search.at] < subject);
-    }
-    return search.at;
-}
-
 bool warning_is_due(enum warning warning, uint64_t subject)
 {
-    const struct said *said = &state.said[warning];
-    const size_t at = said_search(said, subject);
-
-    return at == said->count || said->subjects[at] != subject;
+    return !hash_set_has(&state.said[warning], subject);
 }
 
 void warning_mute(enum warning warning, uint64_t subject)
 {
-    struct said *said = &state.said[warning];
-    const size_t at = said_search(said, subject);
-
-    if (WARNINGS[warning].repeat == WARNING_EACH_TIME || !warning_is_due(warning, subject)) {
-        return;
+    if (WARNINGS[warning].repeat != WARNING_EACH_TIME) {
+        hash_set_add(&state.said[warning], subject);
     }
-    said->subjects = mem_grow(said->subjects, said->count + 1, sizeof(subject));
-    memmove(said->subjects + at + 1, said->subjects + at, (said->count++ - at) * sizeof(subject));
-    said->subjects[at] = subject;
 }
 
 void warnings_renew(int64_t now_ms)
@@ -187,7 +165,7 @@ void warnings_renew(int64_t now_ms)
     state.renewal_ms = now_ms + HOUR_MS;
     for (enum warning warning = 0; warning < WARNING_COUNT; warning++) {
         if (WARNINGS[warning].repeat == WARNING_HOURLY) {
-            state.said[warning].count = 0;
+            hash_set_deinit(&state.said[warning]);
         }
     }
 }
@@ -243,7 +221,7 @@ void warnings_committed(void)
 void warnings_reset(void)
 {
     for (enum warning warning = 0; warning < WARNING_COUNT; warning++) {
-        free(state.said[warning].subjects);
+        hash_set_deinit(&state.said[warning]);
     }
     for (size_t i = 0; i < state.pending_count; i++) {
         free(state.pending[i].text);

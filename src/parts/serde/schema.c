@@ -34,7 +34,7 @@ struct schema {
     struct avro *avro;
     struct proto *proto;
     struct json_schema *json;
-    const char *title;                   /* of `json`; NULL = none */
+    const char *name;                    /* of `json`; NULL = none */
     const struct proto_message *message; /* which the settings name; NULL = none */
     bool has_text;                       /* a record may be one text */
     bool has_no_length;     /* Avro: a record is bytes, without their number before them */
@@ -77,7 +77,7 @@ static bool compile(struct schema *schema, const struct schema_file *files, size
     case SCHEMA_JSON:
         schema->json = json_schema_new(files, count);
         json_schema_fields(schema->json, &schema->type);
-        schema->title = json_schema_name(schema->json);
+        schema->name = json_schema_name(schema->json);
         schema->has_text = schema->type.kind == FIELD_TEXT;
         break;
     case SCHEMA_NUMBER:
@@ -171,16 +171,20 @@ static struct avro_choice message_choice(const char *name)
 }
 
 /* Bytes that fit only by chance may have any numbers, so a message gets only so many warnings. */
-static void warn_of_unknown(struct proto_unknown unknown)
+static void warn_of_loss(struct proto_loss loss)
 {
     enum { WARNINGS_MAX = 64 };
-    const char *name = proto_name(unknown.message);
+    static const char *const WHAT[] = {[PROTO_UNKNOWN_FIELD] = "the",
+                                       [PROTO_WIDER_INTEGER] = "a wider integer in the",
+                                       [PROTO_SEVERAL_VALUES] = "a further value in the"};
+    const char *name = proto_name(loss.message);
 
     warning_say(
-        WARN_UNKNOWN_FIELD, warning_subject(name) + unknown.number % WARNINGS_MAX,
-        "a record has the field number %u, which the job's schema of %s lacks. Tables and SQL "
-        "don't get its value. To keep it from now on, give the job the producer's schema",
-        (unsigned)unknown.number, name);
+        WARN_UNKNOWN_FIELD, warning_subject(name) + loss.number % WARNINGS_MAX,
+        "a record has %s field number %u, which the job's schema of %s lacks. Tables and "
+        "SQL don't get the whole value. To keep it from now on, give the job the producer's "
+        "schema",
+        WHAT[loss.kind], (unsigned)loss.number, name);
 }
 
 static bool decode_proto(struct schema *schema, struct bytes data, const struct bytes *index,
@@ -188,7 +192,7 @@ static bool decode_proto(struct schema *schema, struct bytes data, const struct 
                          struct translated *made_out, struct err *err)
 {
     const struct proto_message *message = schema->message;
-    struct proto_unknown unknown;
+    struct proto_losses losses;
     const uint8_t *at = (const uint8_t *)data.at;
     size_t size = (size_t)data.size;
 
@@ -206,11 +210,11 @@ static bool decode_proto(struct schema *schema, struct bytes data, const struct 
     if (choices != NULL) {
         avro_choices_add(choices, message_choice(proto_name(message)));
     }
-    if (!proto_decode(message, at, size, room, &unknown, err)) {
+    if (!proto_decode(message, at, size, room, &losses, err)) {
         return false;
     }
-    if (unknown.message != NULL) {
-        warn_of_unknown(unknown);
+    for (size_t i = 0; i < losses.count; i++) {
+        warn_of_loss(losses.items[i]);
     }
     made_out->type = schema_message_type(schema, message);
     made_out->schema_name = proto_name(message);
@@ -270,7 +274,7 @@ bool schema_decode(struct schema *schema, struct bytes data, const struct bytes 
     switch (schema->kind) {
     case SCHEMA_JSON:
         ok = data.size > 0 || err_set(err, ERR_CONTENT, 0, "has no data");
-        made_out->schema_name = schema->title;
+        made_out->schema_name = schema->name;
         break;
     case SCHEMA_AVRO:
         ok = decode_avro(schema, data, choices, room, err);

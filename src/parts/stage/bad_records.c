@@ -31,7 +31,7 @@ enum {
     PART_RECORD_BYTES = 64 * 1024, /* of the run's memory, for each record of a short part */
 };
 
-struct search {
+struct bad_search {
     struct ledger *ledger;
     struct pipeline *pipeline;
     struct batch_run *run;
@@ -43,7 +43,7 @@ struct search {
 };
 
 /* Runs the pipeline over the part up to `until`, instead of what was run since the part began. */
-static bool try_until(struct search *search, size_t until, struct err *err)
+static bool try_until(struct bad_search *search, size_t until, struct err *err)
 {
     struct err why;
 
@@ -70,7 +70,7 @@ static bool try_until(struct search *search, size_t until, struct err *err)
 
 /* The part fails up to `fails`. Afterwards the tables have what comes before *bad_out. If even that
  * fails, it does so without any record. */
-static bool find_bad(struct search *search, size_t fails, size_t *bad_out, struct err *err)
+static bool find_bad(struct bad_search *search, size_t fails, size_t *bad_out, struct err *err)
 {
     size_t fine = search->from;
     /* The record that was read last is mostly the bad one. That guess is worthless if the SQL sorts
@@ -101,7 +101,7 @@ static bool find_bad(struct search *search, size_t fails, size_t *bad_out, struc
 
 /* Goes on to the next part that fails, and begins with `size` records. *until_out: where that part
  * ends; unchanged if there is none. */
-static bool find_part(struct search *search, size_t size, size_t *until_out, struct err *err)
+static bool find_part(struct bad_search *search, size_t size, size_t *until_out, struct err *err)
 {
     size_t count = search->run->records->count;
     size_t size_max = search->pipeline->table != NULL && search->run->memory_max > 0
@@ -221,7 +221,7 @@ bool bad_records_leave_unreadable(const struct config *config, struct ledger *le
 }
 
 /* The record makes the run fail (`search->why`): sets it aside, if that is allowed. */
-static bool set_aside(struct search *search, size_t bad, struct err *err)
+static bool set_aside(struct bad_search *search, size_t bad, struct err *err)
 {
     struct batch_run *run = search->run;
     bool allowed;
@@ -249,7 +249,7 @@ static bool set_aside(struct search *search, size_t bad, struct err *err)
     return allowed;
 }
 
-static bool search_all(struct search *search, struct err *err)
+static bool search_all(struct bad_search *search, struct err *err)
 {
     const struct records *records = search->run->records;
     size_t until = records->count;
@@ -285,7 +285,7 @@ static bool search_all(struct search *search, struct err *err)
 bool bad_records_set_aside(const struct config *config, struct ledger *ledger,
                            struct pipeline *pipeline, struct batch_run *run, struct err *err)
 {
-    struct search search = {
+    struct bad_search search = {
         .ledger = ledger, .pipeline = pipeline, .run = run, .fails = true, .why = *err};
     int64_t time_ms = run->time_ms;
     bool ok = ledger_begin(ledger, err) && search_all(&search, err);

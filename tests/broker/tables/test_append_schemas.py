@@ -6,6 +6,7 @@ import itertools
 import json
 import random
 import re
+import sqlite3
 from decimal import Decimal
 
 import pytest
@@ -78,7 +79,7 @@ def having(words, warnings):
 
 
 def statements(warnings):
-    return re.findall(r"run: (ALTER TABLE .*)", "\n".join(warnings))
+    return re.findall(r"run: ((?:SAVEPOINT|ALTER TABLE) .*)", "\n".join(warnings))
 
 
 # ── schemas: both formats are described in Avro's notation ──────────────────────────────────────
@@ -178,6 +179,7 @@ AVRO_LIVES = [
     ["boolean", ["null", "boolean"]], [MONEY], [ENUM], [array("int"), array("long"), array("double")], [array("string"), array("bytes")],
     [box("int"), box("double")], [box("string"), box("bytes")], ["int", ["null", "int"], ["null", "long", "string"]],
     ["string", ["string", array("string"), box("int")]], [["long", "double", "string"]], [["boolean", "long"]],
+    [["long", "string"], ["long", "bytes"]], [["long", box("bytes")], ["long", box("string")]],
     [[box("int"), record("@Other", b="int"), array("int")]]]
 ALIKE_LIVES = [[[box("int", "Paid"), box("int", "Cancelled")]], ["string", ["string", "bytes"]], [["null", "string", ENUM]],
                [[box("int"), {"type": "map", "values": "int"}]]]
@@ -267,16 +269,15 @@ def draw_events(draw, confluent, types, forms, run):
     return events
 
 
-def is_excused(line, one, other, has_raw, warnings):
-    """May two events give equal rows? Each difference needs the manual, or a warning that names both its branches."""
+def is_excused(line, one, other, warnings):
+    """May two events give equal rows? Each difference needs the manual, or a warning that names the field or both its branches."""
     def is_told(field, *pair):
         if not line.database and field in one.kinds and field in other.kinds and set(pair) in ({"true", 1}, {"false", 0}):
             return True         # "With a schema, true and false come back as 1 and 0."
         names = ["string" if isinstance(meant, bytes) else meant[0] if isinstance(meant, tuple) else None for meant in pair]
-        inside = [meant[-1] if isinstance(meant, tuple) else meant if has_raw else None for meant in pair]
-        are_bytes = ['"bytes"' in event.kinds.get(field, "") for event in (one, other)]
-        if names[0] == names[1] and set(zip(inside, are_bytes)) == {(b"ABC", True), (b"QUJD", False)}:
-            return True         # "Inside an object or an array, bytes are always base64." kafka_raw is an object, too.
+        inside = {meant[-1] if isinstance(meant, tuple) else meant for meant in pair}
+        if inside == {b"ABC", b"QUJD"} and having("has bytes in one version", having(f"the field {field} of ", warnings)):
+            return True
         return any(having("the branches {} and {},".format(*order), warnings) for order in (names, names[::-1]))
 
     differences = [(field, one.fields.get(field), other.fields.get(field)) for field in one.fields | other.fields
@@ -288,9 +289,9 @@ def faults_of_equal_rows(line, events, rows, warnings):
     groups = collections.defaultdict(dict)
     for event, row in zip(events, rows, strict=True):
         cells = tuple((name, cell) for name, cell in row.items() if name not in ("kafka_offset", "kafka_timestamp"))
-        groups[row["kafka_raw"] is not None, repr(cells) if line.database else cells][repr((event.name, event.fields))] = event
-    return [f"equal rows: {one.name} {one.fields}, and {other.name} {other.fields}" for (has_raw, _), group in groups.items()
-            for one, other in itertools.combinations(group.values(), 2) if not is_excused(line, one, other, has_raw, warnings)]
+        groups[repr(cells) if line.database else cells][repr((event.name, event.fields))] = event
+    return [f"equal rows: {one.name} {one.fields}, and {other.name} {other.fields}" for group in groups.values()
+            for one, other in itertools.combinations(group.values(), 2) if not is_excused(line, one, other, warnings)]
 
 
 def is_number(cell, number):
@@ -323,7 +324,7 @@ def faults_of_columns(events, rows, warnings):
     pytest.param(["record"], AVRO_LIVES, [], id="records"), pytest.param(["union"], AVRO_LIVES, [], id="unions"),
     pytest.param(["record", "union"], AVRO_LIVES, ALIKE_LIVES, id="alike"), pytest.param(["protobuf"], PROTOBUF_LIVES, [], id="protobuf")])
 def test_random_events_that_differ_give_different_rows(line, forms, lives, alike_lives, turn):
-    """Only the topic with branches that look alike may have a warning that excuses equal rows."""
+    """Only the topic with branches that look alike may have the warning of such branches."""
     seed = new_seed()
     print(f"ONCESINK_SEED={seed}")
     draw = random.Random(f"{seed} {forms} {turn}")
@@ -352,7 +353,11 @@ CENTS = {"cents": 50}
 NAMED = [("bank.Deposited", avro(DEPOSITED), CENTS), ("bank.Withdrawn", avro(WITHDRAWN), CENTS),
          *((name, avro([DEPOSITED, WITHDRAWN]), branch(name, CENTS)) for name in ("bank.Deposited", "bank.Withdrawn")),
          ("shop.Paid", protobuf(PAID), CENTS), ("shop.Refunded", protobuf(REFUNDED, PAID), CENTS),
-         ("Lent", {"kind": "json", "schema": {"title": "Lent", "type": "object"}}, CENTS), (None, None, None)]
+         ("Lent", {"kind": "json", "schema": {"title": "Lent", "type": "object"}}, CENTS),
+         ("urn:owed", {"kind": "json", "schema": {"$id": "urn:owed", "type": "object"}}, CENTS),
+         ("#/definitions/Due", {"kind": "json", "schema": {"$ref": "#/definitions/Due", "definitions": {"Due": {"type": "object"}}}}, CENTS),
+         ("Fee", {"kind": "json", "schema": {"$ref": "#/definitions/a", "definitions": {"a": {"title": "Fee", "type": "object"}}}}, CENTS),
+         (None, None, None)]
 
 
 def send_named(line):
@@ -405,6 +410,22 @@ def test_an_unknown_field_of_protobuf_is_told_once(line, job):
     warning, = line.warnings(*words)
     assert "the field number 11," in warning and "shop.Ride" in warning
     assert line.ledger("SELECT sum(meters) AS sum FROM t") == [{"sum": 47}]
+
+
+@only_sqlite
+def test_an_outdated_proto_file_loses_no_value_in_silence(line):
+    """Each field has a change that Protobuf allows. The first record fits both schemas."""
+    box = record("Box", a="int32")
+    lives = {"a": ("int32", "int64", -5, 2**32 + 1), "b": ("uint32", "uint64", 2**32 - 1, 2**32), "c": ("sint32", "sint64", -2**31, 2**31),
+             "d": ("bool", "int32", 1, 2), "e": ("int32", "uint32", 2**31 - 1, 2**31), "f": (array("int32"), array("int64"), [-1, 2], [1, 2**32]),
+             "g": ("string", array("string"), ["x"], ["x", "y"]), "h": (box, array(box), [{"a": 1}], [{"a": 1}, {"a": 2}])}
+    old, new = (protobuf(record("Ride", **{name: life[n] for name, life in lives.items()}), bare=True) for n in (0, 1))
+    (line.folder / "ride.proto").write_text(old["schema"])
+    for n, numbers in (2, []), (3, range(1, 80, 10)):
+        data, = line.confluent.encode(new, [{name: life[n] for name, life in lives.items()}])
+        line.send((None, data[1 + 1:]))     # behind the index of the file's second message
+        said = having("schema of shop.Ride lacks", line.warnings("--append", "-Xvalue.format=protobuf:ride.proto#shop.Ride"))
+        assert sorted(int(re.search(r"field number (\d+)", each)[1]) for each in said) == list(numbers)
 
 
 @pytest.mark.parametrize("rules", [["--append"], []], ids=["append", "table"])
@@ -474,6 +495,27 @@ def test_the_printed_statement_and_the_manual_fill_a_column_again(line):
     line.write(new, {"price": 3.5})
     assert line.append() == []
     assert line.column("price") == [7, 1.5, 2.5, 3.5]
+
+
+@only_sqlite
+def test_the_printed_statement_does_nothing_if_a_view_stops_it(line):
+    for kind, price in ("int", 7), ("double", 1.5):
+        line.write(avro(record("shop.Sale", price=kind)), {"price": price})
+        said = line.append()
+    statement, = statements(said)
+    line.execute("CREATE VIEW prices AS SELECT price FROM t")
+    with pytest.raises(sqlite3.OperationalError, match="error in view"):
+        line.execute(statement)
+    line.execute(f"DROP VIEW prices; {statement}")
+    assert line.column("price") == [7, None] and "oncesink_new" not in line.rows()[0]
+
+
+def test_a_string_that_becomes_bytes_inside_json_is_told_once(line):
+    """The field `note` has a column of its own, which shows its bytes."""
+    for kind, value, count in ("string", "QUJD", 0), ("bytes", {"$bytes": "414243"}, 1), ("string", "QUJD", 0):
+        line.write(avro(record("shop.Sale", note=kind, box=record("Box", a=kind))), {"note": value, "box": {"a": value}})
+        said = line.append()
+        assert len(said) == len(having("offset 1", having("the field box of shop.Sale has bytes in one version", said))) == count
 
 
 @pytest.mark.parametrize("first, value, later", [
@@ -689,8 +731,7 @@ def test_the_printed_statement_lets_a_table_of_0_7_tell_the_types(line):
     create_as_0_7(line, "kafka_schema", "kafka_headers")
     line.write(made, value, value)
     assert line.append() == []
-    line.write(made, value)
-    line.write(sold, value, value)
+    line.write(sold, value, value, value)       # this process sees no other type
     statement, = statements(line.append())
     assert "kafka_schema" not in line.rows()[0]
     line.execute(statement)

@@ -237,6 +237,11 @@ JOBS = {
         "INVALID_UTF8": Cause("bytes that aren't UTF-8", None, [(None, PAID_IN_LATIN_1)]),
         "DROPPED_HEADERS": Cause("@ doesn't get the records' headers", None, [(None, PAID, {"ce_type": "Paid"})]),
     }),
+    "Avro that evolves": Job(table(rules="append") | CREATE | {"value.format": "avro:bytes.avsc"}, earlier={"value.format": "avro:string.avsc"}, files={
+        f"{kind}.avsc": json.dumps({"type": "record", "name": "Paid", "fields": [{"name": "a", "type": {"type": "map", "values": kind}}]})
+        for kind in ("string", "bytes")}, causes={
+        "STRING_OR_BYTES": Cause("@: the field a of Paid has bytes in one version", None, [(None, b"\0")], before=[(None, b"\0")]),
+    }),
     "Protobuf": Job({"value.format": "protobuf:a.proto"}, files={"a.proto": PROTO}, causes={
         "LOST_TYPES": Cause("@: .*have lost the types", "a int", [(None, ENVELOPE)]),
         "UNKNOWN_FIELD": Cause("the field number 9", "a int", [(None, ENVELOPE + b"\x48\1")]),
