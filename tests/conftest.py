@@ -213,6 +213,15 @@ def mysql(request, tmp_path_factory):
         yield running
 
 
+@pytest.fixture(scope="module")
+def named_mysql(mysql):
+    """A server whose certificate is for localhost. That of `mysql` is for 127.0.0.1."""
+    authority = mysql.authority
+    authority.issue("named", "localhost", "DNS:localhost")
+    with type(mysql)(f"--ssl-key={authority.path('named.key')}", f"--ssl-cert={authority.path('named.crt')}") as server:
+        yield server
+
+
 @pytest.fixture
 def mysql_source(mysql, name):
     """An empty database there."""

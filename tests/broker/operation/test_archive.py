@@ -156,6 +156,24 @@ def test_compare_logs_in_to_mysql_over_tls(root, secured, peer, mysql, mysql_sou
     root.run(*compare)
 
 
+def test_compare_logs_in_by_a_hosts_name_in_each_tls_mode(root, secured, peer, mysql, named_mysql, database, tmp_path, name):
+    source = named_mysql.create(name)
+    settings = one_row_copied(peer.at(secured.bootstrap), tmp_path, name, source, database)
+    root.add("/etc/hosts", "127.0.0.1 localhost\n")
+    root.add("/home/ca.crt", mysql.authority.text("ca.crt"))
+
+    def compare(query, code=0):
+        root.add_job(settings | {"source.database": source.url(name, "sesame", query).replace("127.0.0.1", "localhost")})
+        root.run("oncesink-recover", "compare", "--strict", "--wait=0", "job.conf", code=code)
+
+    compare("ssl-mode=REQUIRED")
+    compare("ssl-mode=VERIFY_IDENTITY&ssl-ca=/home/ca.crt")
+    compare("ssl-mode=VERIFY_IDENTITY", code=78)
+    compare("ssl-mode=DISABLED", code=78)
+    source.run(f"ALTER USER {name} REQUIRE NONE")
+    compare("ssl-mode=DISABLED")
+
+
 def test_kerberos_gets_the_archives_plug_in(root, secured):
     """The broker offers no Kerberos, so only the loader can tell."""
     said = root.run_job({"job.name": "kerberos", "input.topics": "in", "bootstrap.servers": secured.at("OPEN_SCRAM"),

@@ -55,15 +55,6 @@ def library(request):
 
 
 @pytest.fixture(scope="module")
-def named(mysql):
-    """A server whose certificate is for localhost. That of `mysql` is for 127.0.0.1."""
-    authority = mysql.authority
-    authority.issue("named", "localhost", "DNS:localhost")
-    with type(mysql)(f"--ssl-key={authority.path('named.key')}", f"--ssl-cert={authority.path('named.crt')}") as server:
-        yield server
-
-
-@pytest.fixture(scope="module")
 def plain(mysql):
     with type(mysql)("--tls-version=" if isinstance(mysql, MySQL) else "--skip-ssl") as server:
         yield server
@@ -75,8 +66,8 @@ def by_name(address):
 
 
 @pytest.mark.parametrize("query", ["ssl-ca={ca}", "ssl-mode=REQUIRED", "ssl-mode=DISABLED"])
-def test_each_mode_logs_in_by_address_and_by_name_and_encrypts_as_it_says(shop, named, name, ca, library, query):
-    other, query = named.create(name), query.format(ca=ca)
+def test_each_mode_logs_in_by_address_and_by_name_and_encrypts_as_it_says(shop, named_mysql, name, ca, library, query):
+    other, query = named_mysql.create(name), query.format(ca=ca)
     other.add_user(name, PASSWORD)
     for address in shop.url(name, PASSWORD, query), by_name(other.url(name, PASSWORD, query)):
         said = ask(address, CIPHER, **library)
@@ -99,11 +90,11 @@ def test_the_passwords_setting_wins_and_no_option_file_is_read(shop, name, tmp_p
     assert "Access denied" in ask(shop.url(name), CIPHER, code=78, HOME=str(tmp_path))
 
 
-def test_a_wrong_certificate_is_refused_before_the_password_is_sent(shop, named, name, ca, library):
+def test_a_wrong_certificate_is_refused_before_the_password_is_sent(shop, named_mysql, name, ca, library):
     """A server that got this password would answer "Access denied"."""
     wrong_authorities = "", f"ssl-ca={ca.with_name('stranger.crt')}"
     for address in (*(shop.url(name, WRONG, query) for query in wrong_authorities),
-                    *(by_name(named.admin.url(name, WRONG, query)) for query in wrong_authorities),
+                    *(by_name(named_mysql.admin.url(name, WRONG, query)) for query in wrong_authorities),
                     by_name(shop.url(name, WRONG, f"ssl-ca={ca}"))):
         assert "(error 2026). Name the host as its certificate does" in ask(address, CIPHER, code=78, **library)
     assert "ssl-ca: No such file" in ask(shop.url(name, WRONG, f"ssl-ca={ca}.gone"), CIPHER, code=78)
