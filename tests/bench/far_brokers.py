@@ -68,6 +68,7 @@ class Bench:
         self.asked, self.kafka, self.far, self.topics, self.database = asked, kafka, far, topics, database
         self.names = (f"far{number}" for number in itertools.count())
         self.backlogs: dict[int, str] = {}
+        self.build = asked.build
 
     def new_topic(self, partitions: int, timestamps: str = "CreateTime") -> str:
         name = next(self.names)
@@ -91,7 +92,7 @@ class Bench:
             pathlib.Path(name, "job.conf").write_text("\n".join([
                 f"job.name={output}", f"bootstrap.servers={self.kafka.proxied_bootstrap}", f"input.topics={source}",
                 "batch.interval.ms=0", *own.get(case.job, [f"output.topic={output}"])]))
-            command = [str(self.asked.build.resolve() / "oncesinkd"), *(f"--set={each}" for each in self.asked.set), *options, "job.conf"]
+            command = [str(self.build.resolve() / "oncesinkd"), *(f"--set={each}" for each in self.asked.set), *options, "job.conf"]
             if case.job == "franz":
                 command = [str(cache_dir() / "franz_loop"), self.kafka.proxied_bootstrap, source, output, str(count), "0"]
             yield command, output, pathlib.Path(name)
