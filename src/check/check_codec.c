@@ -32,14 +32,15 @@ static void sample_add(struct sample *sample, const void *bytes, size_t size)
     }
 }
 
-static bool sample_take(void *arg, rd_kafka_message_t *message)
+static bool sample_take(void *arg, size_t span, const rd_kafka_message_t *message, struct err *err)
 {
     struct sample *sample = arg;
 
+    (void)span;
     sample_add(sample, message->key, message->key_len);
     sample_add(sample, message->payload, message->len);
-    rd_kafka_message_destroy(message);
-    return ++sample->records < SAMPLE_RECORDS && sample->size < SAMPLE_BYTES;
+    sample->records++;
+    return sample->size < SAMPLE_BYTES || err_set(err, ERR_STOPPED, 0, "it is large enough");
 }
 
 static int sample_saving_percent(const struct sample *sample)

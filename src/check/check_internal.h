@@ -3,6 +3,7 @@
 #define CHECK_INTERNAL_H
 
 #include "config/config.h"
+#include "core/range_reader.h"
 #include "kafka/list_offsets.h"
 #include "kafka/topic_sides.h"
 #include "ledger/ledger.h"
@@ -47,11 +48,11 @@ void check_warn(struct check *check, const char *format, ...) __attribute__((for
 void check_fault(struct check *check, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* Gives `take` the records at the last `count` offsets before that end, until it returns false;
- * it destroys each. Whatever goes wrong leaves them fewer: other parts tell of missing
+/* Gives `found` the records at the last `count` offsets before that end, until it returns false.
+ * Whatever goes wrong leaves them fewer: other parts tell of missing
  * permissions. */
 void check_read_newest(const struct check *check, const struct listed_offset *end, int64_t count,
-                       bool (*take)(void *arg, rd_kafka_message_t *message), void *arg);
+                       range_reader_found found, void *arg);
 
 /* Notes in the target's `ddl` what the newest records of its first topic ask for. If its table
  * is there, it looks for a `near_miss` instead. */

@@ -10,9 +10,10 @@
  * The consumers join no group, and the ledger is a scratch. */
 #include "check/check_brokers.h"
 
+#include "base/clamp.h"
 #include "base/clock.h"
 #include "check/rehearsal.h"
-#include "kafka/client.h"
+#include "core/range_reader.h"
 #include "kafka/group_members.h"
 #include "kafka/group_offsets.h"
 #include "ledger/ledger_scratch.h"
@@ -26,7 +27,6 @@ enum {
     SHARE_OFFSETS = 10,    /* for one partition at a time: a single one may be a commit marker */
     READ_BYTES = 32 << 20, /* of the records in memory */
     READ_MS = 60000,       /* for a table's sample, and again for its later records */
-    POLL_MS = 100,
 };
 
 struct rows_check {
@@ -35,9 +35,9 @@ struct rows_check {
     struct pipeline *pipeline;
     struct serde *serde;
     struct database_admin *admin;
-    rd_kafka_t *sampler;  /* reads as the job does */
-    rd_kafka_t *follower; /* also reads uncommitted records, as the old sink may */
-    size_t equal;         /* rows, of all tables */
+    struct range_reader *sampler;  /* reads as the job does */
+    struct range_reader *follower; /* also reads uncommitted records, as the old sink may */
+    size_t equal;                  /* rows, of all tables */
 };
 
 /* The partitions of one table. Each range's `from` moves on as it is read. */
@@ -45,8 +45,8 @@ struct reading {
     struct batch batch;
     struct listed_offset *listed; /* one for each range */
     struct records records;
-    rd_kafka_t *consumer;
-    size_t unread; /* ranges */
+    struct batch_loader loader; /* fills `records` */
+    bool has_bad_record;        /* the loader has failed */
     int64_t deadline_ms;
 };
 
@@ -206,109 +206,80 @@ static bool reading_plan_later(struct reading *reading, const struct check *chec
 
 /* ---- records ---- */
 
-/* `change` assigns or unassigns. If that fails, the reading runs out of time. */
-static void reading_assign(const struct reading *reading, size_t range,
-                           __typeof__(&rd_kafka_incremental_assign) change)
+/* The job can't read beyond an open transaction, though the old sink may have. */
+static bool reading_keep_to_stable(struct reading *reading, const struct check *check,
+                                   struct err *err)
 {
-    const struct listed_offset *item = &reading->listed[range];
-    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(1);
-    /* A new handle asks for the topic's leaders at once, and not up to a second later. */
-    rd_kafka_topic_t *topic = rd_kafka_topic_new(reading->consumer, item->topic, NULL);
+    bool ok = reading_list(reading, check, OFFSET_LAST_STABLE, err);
 
-    rd_kafka_topic_partition_list_add(list, item->topic, item->partition)->offset =
-        reading->batch.ranges[range].from;
-    rd_kafka_error_destroy(change(reading->consumer, list));
-    rd_kafka_topic_partition_list_destroy(list);
-    if (topic != NULL) {
-        rd_kafka_topic_destroy(topic);
-    }
-}
-
-static void reading_begin(struct reading *reading, rd_kafka_t *consumer)
-{
-    reading->consumer = consumer;
-    reading->deadline_ms = clock_monotonic_ms() + READ_MS;
-    for (size_t i = 0; i < reading->batch.range_count; i++) {
-        if (reading->batch.ranges[i].from < reading->batch.ranges[i].until) {
-            reading_assign(reading, i, rd_kafka_incremental_assign);
-            reading->unread++;
-        }
-    }
-}
-
-static void reading_end_range(struct reading *reading, size_t range)
-{
-    reading_assign(reading, range, rd_kafka_incremental_unassign);
-    reading->batch.ranges[range].until = reading->batch.ranges[range].from;
-    reading->unread--;
-}
-
-static void reading_end(struct reading *reading)
-{
-    for (size_t i = 0; i < reading->batch.range_count; i++) {
-        if (reading->batch.ranges[i].from < reading->batch.ranges[i].until) {
-            reading_end_range(reading, i);
-        }
-    }
-}
-
-static bool reading_take(struct reading *reading, const struct batch_loader *loader,
-                         const rd_kafka_message_t *message, struct err *err)
-{
-    const char *topic = message->rkt == NULL ? "" : rd_kafka_topic_name(message->rkt);
-    const bool is_end = message->err == RD_KAFKA_RESP_ERR__PARTITION_EOF;
-
-    if (message->err != RD_KAFKA_RESP_ERR_NO_ERROR && !is_end) {
-        bool is_forbidden = message->err == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED;
-
-        /* An error without a topic is the group's, which this consumer doesn't need. */
-        return message->rkt == NULL ||
-               err_set(err, is_forbidden ? ERR_DECISION : ERR_TEMPORARY, message->err,
-                       "cannot read '%s': %s", topic, rd_kafka_message_errstr(message));
-    }
-    for (size_t i = 0; i < reading->batch.range_count; i++) {
+    for (size_t i = 0; ok && i < reading->batch.range_count; i++) {
         struct range *range = &reading->batch.ranges[i];
 
-        if (range->from >= range->until || range->partition != message->partition ||
-            strcmp(reading->listed[i].topic, topic) != 0) {
-            continue;
+        range->until = clamp(reading->listed[i].offset, range->from, range->until);
+    }
+    return ok;
+}
+
+static bool reading_is_done(const struct reading *reading)
+{
+    for (size_t i = 0; i < reading->batch.range_count; i++) {
+        if (reading->batch.ranges[i].from < reading->batch.ranges[i].until) {
+            return false;
         }
-        if (is_end || message->offset >= range->until) {
-            reading_end_range(reading, i);
-            return true;
-        }
-        range->from = message->offset + 1;
-        if (range->from == range->until) {
-            reading_end_range(reading, i);
-        }
-        return batch_load_message(loader, i, message, err);
     }
     return true;
 }
 
-/* Replaces the records by the next ones, until all ranges are read or the memory is full. */
-static bool reading_fill(struct reading *reading, const struct rows_check *it, struct err *err)
+static bool reading_take(void *arg, size_t range, const rd_kafka_message_t *message,
+                         struct err *err)
 {
-    const struct batch_loader loader = {
-        .records = &reading->records, .serde = it->serde, .patience = &it->check.patience};
-    bool ok = true;
+    struct reading *reading = arg;
+
+    if (records_size(&reading->records) >= READ_BYTES) {
+        return err_set(err, ERR_STOPPED, 0, "the memory is full");
+    }
+    if (clock_monotonic_ms() > reading->deadline_ms) {
+        return err_set(err, ERR_TEMPORARY, 0,
+                       "'%s' wasn't read within %d s. If the old sink lags, let it catch up",
+                       reading->listed[range].topic, READ_MS / 1000);
+    }
+    reading->has_bad_record = !batch_load_message(&reading->loader, range, message, err);
+    return !reading->has_bad_record;
+}
+
+/* Replaces the records by the next ones, until all ranges are read or the memory is full. */
+static bool reading_fill(struct reading *reading, const struct rows_check *it,
+                         struct range_reader *reader, struct err *err)
+{
+    const struct patience patience = {.timeout_ms = READ_MS};
+    const size_t count = reading->batch.range_count;
+    struct range *ranges = reading->batch.ranges;
+    struct range_span *spans = mem_array(count, sizeof(*spans));
+    bool ok;
 
     records_deinit(&reading->records);
-    while (ok && reading->unread > 0 && records_size(&reading->records) < READ_BYTES) {
-        rd_kafka_message_t *message;
-
-        if (clock_monotonic_ms() > reading->deadline_ms) {
-            return err_set(err, ERR_TEMPORARY, 0,
-                           "'%s' wasn't read within %d s. If the old sink lags, let it catch up",
-                           reading->listed[0].topic, READ_MS / 1000);
-        }
-        message = rd_kafka_consumer_poll(reading->consumer, POLL_MS);
-        if (message != NULL) {
-            ok = reading_take(reading, &loader, message, err);
-            rd_kafka_message_destroy(message);
-        }
+    reading->loader = (struct batch_loader){
+        .records = &reading->records, .serde = it->serde, .patience = &it->check.patience};
+    for (size_t i = 0; i < count; i++) {
+        spans[i] = (struct range_span){.topic = reading->listed[i].topic,
+                                       .partition = ranges[i].partition,
+                                       .from = ranges[i].from,
+                                       .until = ranges[i].until};
     }
-    records_sort(&reading->records, reading->batch.range_count);
+    ok = range_reader_read(reader, spans, count, reading_take, reading, &patience, err) ||
+         (err->kind == ERR_STOPPED && !reading->has_bad_record);
+    for (size_t i = 0; i < count; i++) {
+        ranges[i].from = spans[i].from;
+    }
+    free(spans);
+    records_sort(&reading->records, count);
+
+    /* Retention may have deleted records meanwhile. The next rehearsal takes another sample. */
+    if (!ok && !reading->has_bad_record) {
+        const bool is_forbidden = err->cause == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED;
+
+        err->kind = is_forbidden ? ERR_DECISION : ERR_TEMPORARY;
+    }
     return ok;
 }
 
@@ -338,12 +309,11 @@ static bool rows_check_follow(struct rows_check *it, struct rehearsal *rehearsal
     struct batch_run run = {.batch = &reading->batch, .records = &reading->records};
     bool ok = true;
 
-    reading_begin(reading, it->follower);
-    while (ok && reading->unread > 0 && rehearsal_needs_later(rehearsal)) {
-        ok = reading_fill(reading, it, err) &&
+    reading->deadline_ms = clock_monotonic_ms() + READ_MS;
+    while (ok && !reading_is_done(reading) && rehearsal_needs_later(rehearsal)) {
+        ok = reading_fill(reading, it, it->follower, err) &&
              output_table_preview(it->pipeline->table, &run, take, rehearsal, err);
     }
-    reading_end(reading);
     return ok;
 }
 
@@ -404,16 +374,14 @@ static bool rows_check_table(struct rows_check *it, const struct target *target,
 {
     struct check *check = &it->check;
     bool may_read;
-    bool ok;
 
     if (!reading_plan_sample(reading, check, err) ||
-        !rows_check_other_jobs(it, target, &reading->batch, err)) {
+        !rows_check_other_jobs(it, target, &reading->batch, err) ||
+        !reading_keep_to_stable(reading, check, err)) {
         return false;
     }
-    reading_begin(reading, it->sampler);
-    ok = reading_fill(reading, it, err);
-    reading_end(reading);
-    if (!ok) {
+    reading->deadline_ms = clock_monotonic_ms() + READ_MS;
+    if (!reading_fill(reading, it, it->sampler, err)) {
         return false;
     }
     reading_tell_empty_topics(reading, check);
@@ -442,15 +410,13 @@ static bool rows_check_table(struct rows_check *it, const struct target *target,
 static bool rows_check_open(struct rows_check *it, struct err *err)
 {
     const struct config *config = it->check.config;
-    const struct client_options sampler = {.purpose = CLIENT_INPUT, .partitions = 1};
-    const struct client_options follower = {.purpose = CLIENT_INPUT_LOG, .partitions = 1};
 
     it->admin = database_admin_new(config, it->check.patience);
     return ledger_scratch_open(config->ledger_path, config->job_name, false, &it->scratch, err) &&
            pipeline_open(config, it->scratch, 0, &it->pipeline, err) &&
            serde_open(config, it->scratch, NULL, NULL, &it->serde, err) &&
-           client_new(config, &sampler, &it->sampler, err) &&
-           client_new(config, &follower, &it->follower, err) &&
+           range_reader_new(config, CLIENT_INPUT, &it->sampler, err) &&
+           range_reader_new(config, CLIENT_INPUT_LOG, &it->follower, err) &&
            database_admin_load_tables(it->admin, it->pipeline, err);
 }
 
@@ -507,8 +473,8 @@ bool check_rows(struct config *config, FILE *out, struct err *err)
     ok = check_open(&it.check, config, false, out, err) && rows_check_open(&it, err) &&
          rows_check_all(&it, err);
     fflush(out);
-    client_free(it.sampler, "ending the consumer that has read a sample");
-    client_free(it.follower, "ending the consumer that has read the later records");
+    range_reader_free(it.sampler);
+    range_reader_free(it.follower);
     database_admin_free(it.admin);
     pipeline_close(it.pipeline);
     serde_close(it.serde);

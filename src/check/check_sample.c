@@ -1,43 +1,29 @@
 /* A part of check_brokers: a look at an input's newest records. */
 #include "check/check_internal.h"
 
-#include "base/clock.h"
-#include "kafka/client.h"
+#include "base/log.h"
 #include "parts/stage/batch_load.h"
 #include "table/append.h"
 #include "table/near_miss.h"
 
-enum { SAMPLE_MS = 5000, POLL_MS = 100, TABLE_RECORDS = 100 };
+enum { SAMPLE_MS = 5000, TABLE_RECORDS = 100 };
 
 void check_read_newest(const struct check *check, const struct listed_offset *end, int64_t count,
-                       bool (*take)(void *arg, rd_kafka_message_t *message), void *arg)
+                       range_reader_found found, void *arg)
 {
-    const struct client_options options = {.purpose = CLIENT_INPUT, .partitions = 1};
-    int64_t until_ms = clock_monotonic_ms() + SAMPLE_MS;
-    rd_kafka_topic_partition_list_t *list;
-    rd_kafka_t *consumer;
+    const struct patience patience = {.timeout_ms = SAMPLE_MS};
+    struct range_span span = {.topic = end->topic,
+                              .partition = end->partition,
+                              .from = end->offset - count,
+                              .until = end->offset};
+    struct range_reader *reader = NULL;
     struct err err;
-    bool more;
 
-    if (!client_new(check->config, &options, &consumer, &err)) {
-        return;
+    if (!range_reader_new(check->config, CLIENT_INPUT, &reader, &err) ||
+        !range_reader_read(reader, &span, 1, found, arg, &patience, &err)) {
+        log_debug("the sample of '%s' ends early: %s", end->topic, err.text);
     }
-    list = rd_kafka_topic_partition_list_new(1);
-    rd_kafka_topic_partition_list_add(list, end->topic, end->partition)->offset =
-        end->offset - count;
-    more = rd_kafka_assign(consumer, list) == RD_KAFKA_RESP_ERR_NO_ERROR;
-    while (more && clock_monotonic_ms() < until_ms) {
-        rd_kafka_message_t *message = rd_kafka_consumer_poll(consumer, POLL_MS);
-
-        if (message != NULL && message->err != RD_KAFKA_RESP_ERR_NO_ERROR) {
-            rd_kafka_message_destroy(message);
-            more = false;
-        } else if (message != NULL) {
-            more = take(arg, message);
-        }
-    }
-    rd_kafka_topic_partition_list_destroy(list);
-    client_free(consumer, "ending the consumer that has read a sample");
+    range_reader_free(reader);
 }
 
 /* ---- for a table ---- */
@@ -50,7 +36,8 @@ struct table_sample {
     struct records records;
 };
 
-static bool table_sample_take(void *arg, rd_kafka_message_t *message)
+static bool table_sample_take(void *arg, size_t span, const rd_kafka_message_t *message,
+                              struct err *err)
 {
     struct table_sample *sample = arg;
     const struct batch_loader loader = {
@@ -59,11 +46,11 @@ static bool table_sample_take(void *arg, rd_kafka_message_t *message)
         .serde = sample->serde,
         .patience = &sample->check->patience,
     };
-    struct err err;
-    bool ok = batch_load_message(&loader, 0, message, &err);
 
-    rd_kafka_message_destroy(message);
-    return ok && sample->records.count < TABLE_RECORDS && !batch_load_is_overfull(&loader);
+    if (sample->records.count == TABLE_RECORDS || batch_load_is_overfull(&loader)) {
+        return err_set(err, ERR_STOPPED, 0, "it is large enough");
+    }
+    return batch_load_message(&loader, span, message, err);
 }
 
 /* The end of a partition of the topic that has records, and how many offsets; 0 = none has. */

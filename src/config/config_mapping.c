@@ -5,6 +5,7 @@
 #include "config/config_match.h"
 #include "config/config_table.h"
 
+#include <ctype.h>
 #include <string.h>
 
 struct strlist config_mapping_entries(const char *list)
@@ -156,4 +157,26 @@ bool config_mapping_check(const struct config *config, struct err *err)
            check_entries(config, "output.table.exclude", table->exclude, err) &&
            check_entries(config, "output.table.include", table->include, err) &&
            check_entries(config, "output.table.key.fields", table->key_fields, err);
+}
+
+/* As in firstName, line2Text and HTTPServer. `at` isn't the first letter. */
+static bool letter_begins_word(const unsigned char *at)
+{
+    return isupper(at[0]) && (islower(at[-1]) || isdigit(at[-1]) || at[-1] > 127 ||
+                              (isupper(at[-1]) && islower(at[1])));
+}
+
+char *config_mapping_name(enum table_names_setting names, const char *name)
+{
+    const unsigned char *letters = (const unsigned char *)name;
+    char *spelled = mem_zero(2 * strlen(name) + 1);
+    char *next = spelled;
+
+    for (size_t i = 0; letters[i] != '\0'; i++) {
+        if (names == TABLE_NAMES_SNAKE && i > 0 && letter_begins_word(&letters[i])) {
+            *next++ = '_';
+        }
+        *next++ = (char)(names == TABLE_NAMES_EXACT ? letters[i] : tolower(letters[i]));
+    }
+    return spelled;
 }

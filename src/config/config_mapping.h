@@ -17,4 +17,8 @@ const char *config_mapping_cut(char *entry);
 /* For config_finish. */
 MUST_CHECK bool config_mapping_check(const struct config *config, struct err *err);
 
+/* The name as output.table.names spells it. Only ASCII letters change, as in PostgreSQL. The caller
+ * frees it. */
+char *config_mapping_name(enum table_names_setting names, const char *name);
+
 #endif

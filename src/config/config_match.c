@@ -3,7 +3,9 @@
 #include "base/count.h"
 #include "base/mem.h"
 #include "base/pattern.h"
+#include "base/strbuf.h"
 #include "base/text.h"
+#include "config/config_mapping.h"
 #include "config/config_table.h"
 #include "protocol/batch.h"
 
@@ -113,4 +115,37 @@ bool config_match_check(const struct config *config, struct err *err)
            err_set(err, ERR_SETTINGS, 0,
                    "%s: {%d} in output.table needs a group of that number in output.table.match",
                    config_row_origin(config, "output.table"), last);
+}
+
+char *config_match_fill(const char *match, const char *pattern, enum table_names_setting names,
+                        const char *topic)
+{
+    struct buffer filled = {0};
+
+    for (const char *at = pattern; *at != '\0'; at++) {
+        const int number = config_match_placeholder(at);
+        char *group = config_match_group(match, topic, number);
+
+        if (group != NULL && number != 0) {
+            char *spelled = config_mapping_name(names, group);
+
+            for (const char *letter = spelled; *letter != '\0'; letter++) {
+                strbuf_add(&filled, "%c", *letter == '.' ? '_' : *letter);
+            }
+            free(spelled);
+            at += 2;
+        } else if (group != NULL && (*at != '.' || filled.size > 0)) { /* no empty schema */
+            strbuf_add(&filled, "%c", *at);
+        }
+        free(group);
+    }
+    if (filled.size > 0 && strbuf_text(&filled)[filled.size - 1] != '.') {
+        return strbuf_take(&filled);
+    }
+    free(filled.at);
+
+    /* The topic doesn't match, or its groups leave no name. A schema that is spelled out stays. */
+    const size_t size = strcspn(pattern, ".{");
+
+    return mem_print("%.*s{topic}", pattern[size] == '.' ? (int)size + 1 : 0, pattern);
 }

@@ -17,6 +17,12 @@ int config_match_last_placeholder(const char *pattern);
  * of the match. NULL = the topic doesn't match. */
 char *config_match_group(const char *match, const char *topic, int group);
 
+/* `pattern` with the topic's groups in place of {1} to {9}, for the caller to free. Their dots
+ * become '_', so only the pattern's own dot separates a schema. Without a match, {topic} names the
+ * table. */
+char *config_match_fill(const char *match, const char *pattern, enum table_names_setting names,
+                        const char *topic);
+
 /* ERR_SETTINGS: the expression is invalid, or lacks a group that output.table names. */
 MUST_CHECK bool config_match_check(const struct config *config, struct err *err);
 

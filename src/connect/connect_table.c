@@ -279,27 +279,11 @@ static char *pattern_of_format(const struct connect_table *table)
 
 /* ---- output.table.match ---- */
 
-/* True: the job gives the topic the sink's table. It goes by mapping_pattern's rules. */
+/* True: the job gives the topic the sink's table. */
 static bool route_fits(const struct connect_table *table, const struct connect_route *route,
                        const char *topic)
 {
-    char *pattern = mem_text(route->pattern);
-
-    for (int number = 1; number <= MATCH_GROUP_MAX; number++) {
-        char *group = config_match_group(route->match, topic, number);
-        const size_t size = strcspn(route->pattern, ".{");
-
-        if (group == NULL) {
-            free(pattern);
-            pattern = mem_print("%.*s{topic}", route->pattern[size] == '.' ? (int)size + 1 : 0,
-                                route->pattern);
-            break;
-        }
-        group = name_replace(group, ".", "_");
-        pattern = name_replace(pattern, (char[]){'{', (char)('0' + number), '}', '\0'}, group);
-        free(group);
-    }
-
+    char *pattern = config_match_fill(route->match, route->pattern, TABLE_NAMES_EXACT, topic);
     char *ours = pattern_fill(table, pattern, topic);
     char *theirs = topic_table(table, topic, false);
     const bool fits = theirs != NULL && strcmp(ours, theirs) == 0;

@@ -187,7 +187,7 @@ static bool refuse_circle(const struct delivery *delivery, struct err *err)
             topic, (int)range->partition, copying->messages[copying->at]->offset, output->topic,
             delivery->record.circle, output->topic,
             delivery->runtime->config->two_clusters
-                ? ". To return after a failover, see oncesink-mirror(7), FAILBACK WITHOUT A PREFIX"
+                ? ". To return after a failover, see oncesink-mirror(7), Failback without a prefix"
                 : "");
     return err_about(err, topic);
 }

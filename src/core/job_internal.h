@@ -6,6 +6,7 @@
 #include "core/plan.h"
 #include "core/recovery.h"
 #include "parts/ledger_topic/ledger_topic.h"
+#include "parts/members/members.h"
 #include "parts/stage/stage.h"
 #include "parts/status/status.h"
 
@@ -23,6 +24,7 @@ struct job {
     struct recovery recovery;
     struct status *status; /* what others are told */
 
+    struct members members;            /* stays zero unless the job is shared */
     struct ledger_topic *ledger_topic; /* NULL = the setting isn't there */
     struct pipeline *pipeline;         /* the pipeline; NULL = records are relayed as they are */
     struct serde *serde;               /* of keys and values; NULL = SQL sees them as they are */
@@ -32,18 +34,6 @@ struct job {
     struct read_ahead ahead;           /* reads its input */
     bool retries;                      /* stage_retry.c: records wait to go through the SQL again */
     bool has_large_batches;            /* stage_memory.c: it works off a backlog of random keys */
-
-    /* rebalance.c: several processes share the job. */
-    int64_t look_ms;  /* job clock: when to look at the group's members next */
-    int64_t leave_ms; /* job clock: the earliest time to rejoin for partitions without owner */
-    int64_t leave_pause_ms;   /* the back-off between these rejoins; 0 = all have an owner */
-    size_t taken;             /* input partitions that consumers of somebody else have */
-    int64_t member_looked_ms; /* CLOCK_MONOTONIC: the last check whether we are in the group */
-    int64_t outside_ms;       /* CLOCK_MONOTONIC: since when we aren't in it; 0 = we are */
-    int64_t outside_told_ms;  /* CLOCK_MONOTONIC: when the log last said so */
-    int64_t drops;            /* SQL batches that were given up in a row (M6, reacquire), */
-    int64_t dropped_ms;       /* … CLOCK_MONOTONIC: when the last one was, */
-    char dropped_for[ERR_TEXT_MAX]; /* … and why */
 
     struct patience thread_patience; /* while a limit allows too few threads for a client */
     int64_t memory_trimmed_ms; /* job clock: when unused memory was last given back to the system */

@@ -214,7 +214,7 @@ void job_close(struct job *job)
     reader_close(&job->reader);
     read_ahead_drop(&job->ahead);
     membership_free(job->delivery.membership);
-    output_reader_free(job->recovery.reader);
+    range_reader_free(job->recovery.reader);
     group_offsets_free(job->mark.writer);
     plan_ends_deinit(&job->planner);
     until_end_deinit(&job->planner);

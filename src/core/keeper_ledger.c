@@ -182,11 +182,11 @@ static bool connect_reader(struct recovery *recovery, struct err *err)
     if (recovery->active->phase != PHASE_IN_DOUBT) {
         return true;
     }
-    if (!output_reader_new(recovery->runtime->config, CLIENT_OUTPUT, &recovery->reader, err)) {
+    if (!range_reader_new(recovery->runtime->config, CLIENT_OUTPUT, &recovery->reader, err)) {
         return false;
     }
     for (size_t i = 0; i < definition->output_count; i++) {
-        output_reader_expect(recovery->reader, definition->outputs[i].topic);
+        range_reader_expect(recovery->reader, definition->outputs[i].topic);
     }
     return true;
 }

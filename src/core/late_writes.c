@@ -44,7 +44,7 @@ void late_writes_end(struct recovery *recovery)
 {
     outputs_set_watched(recovery, false);
     recovery->late_writes_until_ms = 0;
-    output_reader_free(recovery->reader); /* it would go on fetching what we write */
+    range_reader_free(recovery->reader); /* it would go on fetching what we write */
     recovery->reader = NULL;
 }
 
@@ -127,7 +127,7 @@ static bool on_found(void *arg, size_t span, const rd_kafka_message_t *message, 
 
 /* In each output topic the last record of the batch that was acknowledged: those after it may be
  * somebody else's. */
-static size_t choose(const struct outputs *outputs, struct output_span *spans)
+static size_t choose(const struct outputs *outputs, struct range_span *spans)
 {
     size_t count = 0;
 
@@ -136,24 +136,24 @@ static size_t choose(const struct outputs *outputs, struct output_span *spans)
 
         if (output->last >= 0 && !output->keeps_headers &&
             (count == 0 || strcmp(spans[count - 1].topic, output->topic) != 0)) {
-            spans[count++] = (struct output_span){.topic = output->topic,
-                                                  .partition = output->partition,
-                                                  .from = output->last,
-                                                  .until = output->last + 1};
+            spans[count++] = (struct range_span){.topic = output->topic,
+                                                 .partition = output->partition,
+                                                 .from = output->last,
+                                                 .until = output->last + 1};
         }
     }
     return count;
 }
 
-static bool read_some(struct recovery *recovery, struct output_span *spans, size_t count,
+static bool read_some(struct recovery *recovery, struct range_span *spans, size_t count,
                       struct err *err)
 {
     struct patience patience = loop_patience(&recovery->runtime->loop, PATIENCE_MS);
-    struct output_reader *reader = NULL;
-    bool ok = output_reader_new(recovery->runtime->config, CLIENT_OUTPUT, &reader, err) &&
-              output_reader_read(reader, spans, count, on_found, recovery, &patience, err);
+    struct range_reader *reader = NULL;
+    bool ok = range_reader_new(recovery->runtime->config, CLIENT_OUTPUT, &reader, err) &&
+              range_reader_read(reader, spans, count, on_found, recovery, &patience, err);
 
-    output_reader_free(reader); /* it would go on fetching what we write */
+    range_reader_free(reader); /* it would go on fetching what we write */
     return ok;
 }
 
@@ -161,7 +161,7 @@ bool late_writes_check_headers(struct recovery *recovery, struct err *err)
 {
     const struct definition *definition = &recovery->active->plan.definition;
     const struct outputs *outputs = &recovery->topics->outputs;
-    struct output_span *spans;
+    struct range_span *spans;
     size_t count;
     bool ok = true;
 

@@ -54,7 +54,7 @@ void output_scan_add(struct output_scan *scan, size_t output, int64_t from, int6
 {
     const struct output *place = &scan->recovery->topics->outputs.items[output];
 
-    scan->spans[scan->count] = (struct output_span){
+    scan->spans[scan->count] = (struct range_span){
         .topic = place->topic, .partition = place->partition, .from = from, .until = until};
     scan->seen[scan->count] = (struct output_seen){.from = from, .last = -1};
     scan->outputs[scan->count++] = output;
@@ -63,7 +63,7 @@ void output_scan_add(struct output_scan *scan, size_t output, int64_t from, int6
 /* ---- what a record found means ---- */
 
 static bool refuse(const struct recovery *recovery, enum found found,
-                   const struct provenance *provenance, const struct output_span *span,
+                   const struct provenance *provenance, const struct range_span *span,
                    int64_t offset, struct err *err)
 {
     const struct config *config = recovery->runtime->config;
@@ -128,7 +128,7 @@ static bool tell_doubles(struct output_scan *scan, struct err *err)
     bool ok = true;
 
     for (size_t i = 0; ok && i < scan->count; i++) {
-        const struct output_span *span = &scan->spans[i];
+        const struct range_span *span = &scan->spans[i];
         struct output_doubles *doubles = &scan->doubles[i];
         const struct ledger_doubles found = {
             .topic = span->topic,
@@ -169,7 +169,7 @@ static bool found_staged(struct output_scan *scan, size_t span_index,
                          const struct provenance *provenance, int64_t offset, struct err *err)
 {
     const struct active_batch *active = scan->recovery->active;
-    const struct output_span *span = &scan->spans[span_index];
+    const struct range_span *span = &scan->spans[span_index];
 
     if (provenance->topic[0] != '\0' || provenance->offset >= (int64_t)active->outbox.count ||
         active->outbox.items[provenance->offset].output != scan->outputs[span_index]) {
@@ -188,7 +188,7 @@ static bool found_in_doubt(struct output_scan *scan, size_t span_index,
                            const struct provenance *provenance, int64_t offset, struct err *err)
 {
     struct active_batch *active = scan->recovery->active;
-    const struct output_span *span = &scan->spans[span_index];
+    const struct range_span *span = &scan->spans[span_index];
     size_t range;
 
     if (active->plan.is_staged) {
@@ -265,7 +265,7 @@ static bool is_counted(const struct output_scan *scan, size_t span)
 static void count_positions(struct output_scan *scan)
 {
     for (size_t i = 0; i < scan->count; i++) {
-        struct output_span *span = &scan->spans[i];
+        struct range_span *span = &scan->spans[i];
 
         if (span->from < span->until && is_counted(scan, i)) {
             struct output *output = &scan->recovery->topics->outputs.items[scan->outputs[i]];
@@ -284,7 +284,7 @@ static bool on_found(void *arg, size_t span_index, const rd_kafka_message_t *mes
 {
     struct output_scan *scan = arg;
     struct runtime *runtime = scan->recovery->runtime;
-    const struct output_span *span = &scan->spans[span_index];
+    const struct range_span *span = &scan->spans[span_index];
     struct verdict_self self = runtime_self(runtime);
     struct output_seen *seen = &scan->seen[span_index];
     struct provenance provenance;
@@ -357,7 +357,7 @@ bool output_scan_check_compaction(const struct output_scan *scan, struct err *er
     const struct recovery *recovery = scan->recovery;
 
     for (size_t i = 0; i < scan->count; i++) {
-        const struct output_span *span = &scan->spans[i];
+        const struct range_span *span = &scan->spans[i];
         const struct topic_info *info =
             topic_sides_find(&recovery->topics->metadata, SIDE_OUTPUTS, span->topic);
 
@@ -389,7 +389,7 @@ static void place_items(const struct output_scan *scan, struct listed_offset *it
 static int64_t find_open(const struct output_scan *scan, const struct listed_offset *stable)
 {
     for (size_t i = 0; i < scan->count; i++) {
-        const struct output_span *span = &scan->spans[i];
+        const struct range_span *span = &scan->spans[i];
 
         if (span->from < span->until && span->until > stable[i].offset) {
             return (int64_t)i;
@@ -446,7 +446,7 @@ static bool read_committed(struct output_scan *scan, const struct patience *pati
 {
     struct recovery *recovery = scan->recovery;
     struct listed_offset *items = mem_array(scan->count, sizeof(*items));
-    struct output_reader *output_reader = NULL;
+    struct range_reader *range_reader = NULL;
     bool is_new = recovery->runtime->identity->batch == 0;
     bool ok;
 
@@ -455,15 +455,14 @@ static bool read_committed(struct output_scan *scan, const struct patience *pati
                           is_new ? OFFSET_LAST_STABLE : OFFSET_LOG_END, items, scan->count,
                           patience, err);
     for (size_t i = 0; ok && i < scan->count; i++) {
-        struct output_span *span = &scan->spans[i];
+        struct range_span *span = &scan->spans[i];
 
         span->until = items[i].offset > span->from ? items[i].offset : span->from;
     }
     ok = ok && (is_new || wait_for_stable(scan, items, patience, err)) &&
-         output_reader_new(recovery->runtime->config, CLIENT_OUTPUT_COMMITTED, &output_reader,
-                           err) &&
-         output_reader_read(output_reader, scan->spans, scan->count, on_found, scan, patience, err);
-    output_reader_free(output_reader);
+         range_reader_new(recovery->runtime->config, CLIENT_OUTPUT_COMMITTED, &range_reader, err) &&
+         range_reader_read(range_reader, scan->spans, scan->count, on_found, scan, patience, err);
+    range_reader_free(range_reader);
     free(items);
     return ok;
 }
@@ -481,11 +480,11 @@ static bool read_all(struct output_scan *scan, const struct patience *patience, 
         return true;
     }
     if (recovery->reader == NULL &&
-        !output_reader_new(recovery->runtime->config, CLIENT_OUTPUT, &recovery->reader, err)) {
+        !range_reader_new(recovery->runtime->config, CLIENT_OUTPUT, &recovery->reader, err)) {
         return false;
     }
-    return output_reader_read(recovery->reader, scan->spans, scan->count, on_found, scan, patience,
-                              err);
+    return range_reader_read(recovery->reader, scan->spans, scan->count, on_found, scan, patience,
+                             err);
 }
 
 bool output_scan_read(struct output_scan *scan, struct err *err)

@@ -33,7 +33,7 @@ struct output_seen {
 struct output_scan {
     struct recovery *recovery;
     enum output_scan_purpose purpose;
-    struct output_span *spans;
+    struct range_span *spans;
     size_t *outputs; /* of each span: index into the topics' outputs */
     struct output_doubles *doubles;
     struct output_seen *seen;

@@ -8,7 +8,7 @@
 #define RECOVERY_H
 
 #include "core/delivery.h"
-#include "core/output_reader.h"
+#include "core/range_reader.h"
 
 struct database;
 struct user_sql;
@@ -20,7 +20,7 @@ struct recovery {
     struct delivery *delivery;
     struct database *database;       /* the job's; NULL = it has none */
     const struct pipeline *pipeline; /* the same */
-    struct output_reader *reader;    /* made when it is needed, ended when it isn't */
+    struct range_reader *reader;     /* made when it is needed, ended when it isn't */
     /* job clock: when we were last fenced (T6, fenced by ourselves) */
     struct fencings fencings;
     int64_t headers_checked; /* late_writes.c: the definition that was checked last; 0 = none */

@@ -436,7 +436,9 @@ static bool resume_try(struct recovery *recovery, resume_action *action, struct 
     return ok;
 }
 
-/* The marks of a forbidden topic aren't read. But the reading may be the first to meet one. */
+/* The action leaves out each topic that the metadata shows as forbidden. If an ACL has changed
+ * since, Kafka refuses the whole request. So the metadata is refreshed, and the action tried once
+ * more. */
 static bool resume_run(struct recovery *recovery, resume_action *action, struct err *err)
 {
     struct patience patience = loop_patience(&recovery->runtime->loop, -1);

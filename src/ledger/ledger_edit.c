@@ -256,7 +256,7 @@ bool ledger_sent_again_after(struct ledger *ledger, const char *topic, int32_t p
                       topic, partition, offset);
 }
 
-bool ledger_rewind(struct ledger *ledger, const struct ledger_input *input, struct err *err)
+bool ledger_input_move(struct ledger *ledger, const struct ledger_input *input, struct err *err)
 {
     return ledger_input_put(ledger, input, err) &&
            ledger_run(ledger, err,

@@ -99,8 +99,8 @@ MUST_CHECK bool ledger_input_loss_accept(struct ledger *ledger, const char *topi
 
 /* [txn] A person moves the job to input->next_offset, which isn't its next offset, within the same
  * topic. To move it forwards, call ledger_skipped_put. */
-MUST_CHECK bool ledger_rewind(struct ledger *ledger, const struct ledger_input *input,
-                              struct err *err);
+MUST_CHECK bool ledger_input_move(struct ledger *ledger, const struct ledger_input *input,
+                                  struct err *err);
 
 /* Where the next offset was when this batch was planned; input->next_offset if neither it nor a
  * later one has read the partition. The topic is the one that the job reads now. ERR_USAGE: the

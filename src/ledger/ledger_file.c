@@ -280,7 +280,7 @@ static bool restore_make_room(const struct ledger_restore *restore, struct err *
     folder = file_beside(restore->path, AWAY_PREFIX "XXXXXX");
     ok = file_move_into(restore->path, folder, err);
     if (ok) {
-        log_warning("ledger %s is outdated or damaged, and is now in %s. Folders of this kind "
+        log_warning("ledger %s is stale or damaged, and is now in %s. Folders of this kind "
                     "there: %d; delete them when nobody needs them",
                     restore->path, folder, file_count_away(restore->folder));
     }

@@ -21,7 +21,7 @@ bool ledger_skipped_put(struct ledger *ledger, const struct ledger_input *input,
 
     snprintf(text, sizeof(text), "%s", reason);
     text_clean(text, sizeof(text));
-    return ledger_rewind(ledger, input, err) &&
+    return ledger_input_move(ledger, input, err) &&
            ledger_run(ledger, err,
                       "UPDATE oncesink_jump SET reason = ? "
                       "WHERE jump = (SELECT max(jump) FROM oncesink_jump)",

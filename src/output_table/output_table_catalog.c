@@ -32,7 +32,7 @@ static bool catalog_define(struct output_table *table, struct target *target, st
                            struct err *err)
 {
     static const enum table_release RELEASES[] = {
-        [ORIGIN_TODAY] = RELEASE_NONE, [ORIGIN_0_3] = RELEASE_0_3, [ORIGIN_0_2] = RELEASE_0_2};
+        [ORIGIN_TODAY] = RELEASE_TODAY, [ORIGIN_0_3] = RELEASE_0_3, [ORIGIN_0_2] = RELEASE_0_2};
     enum ledger_origin origin = ORIGIN_TODAY;
 
     if (def != NULL || target->def != NULL) {

@@ -240,7 +240,7 @@ bool output_table_merge_source(struct output_table *table, struct topic_target *
                  ledger_state_put(table->ledger, STATE_SOURCE, topic->topic, json, wall_ms, err),
                  err);
     }
-    source.keeps_old_forms = def != NULL && def->compat.release != RELEASE_NONE;
+    source.keeps_old_forms = def != NULL && def->compat.release != RELEASE_TODAY;
     source.lacks_soft_deletes = def != NULL && !compat_has_soft_deletes(def);
     *json_out = ok ? source_table_write(&source) : NULL;
     source_table_deinit(&source);

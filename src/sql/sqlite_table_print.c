@@ -193,7 +193,7 @@ static void print_changes(struct buffer *sql, const struct printing *printing, c
 static void print_table(struct buffer *sql, const struct table_def *def, const char *records)
 {
     const struct table_settings defaults = {0};
-    bool is_typed = def->compat.release == RELEASE_NONE;
+    bool is_typed = def->compat.release == RELEASE_TODAY;
     struct printing printing = {.def = def,
                                 .key = row_usual_key(def, &defaults),
                                 .key_json = is_typed ? "typed_key" : "key",

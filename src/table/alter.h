@@ -44,7 +44,7 @@ struct alter {
     bool has_changed; /* an item was added; the caller clears it */
     bool was_refused; /* the database has refused a statement since the start */
 
-    /* Private to alter.c. */
+    /* Private to alter.c and alter_check.c. */
     uintptr_t checked_schema;
     struct strlist given_up; /* statements */
 };
@@ -53,6 +53,10 @@ void alter_deinit(struct alter *alter);
 
 /* The table has another definition: forgets the items. */
 void alter_reset(struct alter *alter);
+
+/* For alter_check.c. alter_add takes the item, and drops one that the table has already. */
+void alter_add(struct alter *alter, struct alteration item);
+void alteration_deinit(struct alteration *item);
 
 /* ---- what an event needs; `source` describes its topic, and has seen it ---- */
 

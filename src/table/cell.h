@@ -94,6 +94,9 @@ void cell_fill_integer(struct cell *cell, int64_t number);
  * text. */
 bool cell_read_integer(struct bytes text, int64_t *number_out);
 
+/* The same for a double. */
+bool cell_read_real(struct bytes text, double *number_out);
+
 /* Debezium sends MySQL's boolean now as one, now as a number. PostgreSQL gets 1 or 0, which also
  * fit if the column becomes a smallint while the row is staged. */
 static inline bool cell_is_tinyint(const struct cell_rules *rules, const struct column *column,

@@ -32,7 +32,7 @@ static inline bool compat_keeps_digits(const struct table_def *def)
 /* Releases 0.2 and 0.3 stored a time as its number in text, JSON and untyped columns. */
 static inline bool compat_keeps_times(const struct table_def *def)
 {
-    return def->compat.release != RELEASE_NONE;
+    return def->compat.release != RELEASE_TODAY;
 }
 
 /* Release 0.3 stored a typed field unconverted in such a column. Other columns refused the value,
@@ -54,7 +54,7 @@ static inline bool compat_takes_types(const struct table_def *def, const struct 
                                       bool in_key, const struct table_settings *settings)
 {
     if (def->compat.release != RELEASE_0_3) {
-        return def->compat.release == RELEASE_NONE;
+        return def->compat.release == RELEASE_TODAY;
     }
     if (in_key && (def->dialect->is_ledger || column->kind == COLUMN_TEXT)) {
         return false;
@@ -72,7 +72,7 @@ static inline bool compat_parses_key(const struct table_def *def, const struct c
 /* Release 0.3 gave an identity column no field, not even that of a change event. */
 static inline bool compat_fills_identity(const struct table_def *def)
 {
-    return def->compat.release == RELEASE_NONE;
+    return def->compat.release == RELEASE_TODAY;
 }
 
 /* Before release 0.4, kafka_deleted was a column like any other. */
@@ -92,7 +92,7 @@ static inline bool compat_names_events(const struct table_def *def)
 /* Earlier releases let two topics fill one table by accident. Such a table gets only a warning. */
 static inline bool compat_may_share(const struct table_def *def)
 {
-    return def->compat.release != RELEASE_NONE;
+    return def->compat.release != RELEASE_TODAY;
 }
 
 /* In a partitioned copy, release 0.4 found a row by the whole primary key, and 0.5 by the record's

@@ -1,5 +1,6 @@
-/* What differs between a table of PostgreSQL and a table of the ledger, which is SQLite's. The
- * other files of table/ ask one of these questions, and not which database it is. Any thread. */
+/* What differs between a table of PostgreSQL and a table of the ledger, which is SQLite's: types,
+ * names and statements. A rule or a message that only one of them has stays beside its subject in
+ * table/, and asks `is_ledger`. Any thread. */
 #ifndef DIALECT_H
 #define DIALECT_H
 

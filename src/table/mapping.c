@@ -18,28 +18,6 @@ bool mapping_is_set(const struct table_settings *settings)
 
 /* ---- names ---- */
 
-/* As in firstName, line2Text and HTTPServer. `at` isn't the first letter. */
-static bool letter_begins_word(const unsigned char *at)
-{
-    return isupper(at[0]) && (islower(at[-1]) || isdigit(at[-1]) || at[-1] > 127 ||
-                              (isupper(at[-1]) && islower(at[1])));
-}
-
-char *mapping_name(enum table_names_setting names, const char *name)
-{
-    const unsigned char *letters = (const unsigned char *)name;
-    char *spelled = mem_zero(2 * strlen(name) + 1);
-    char *next = spelled;
-
-    for (size_t i = 0; letters[i] != '\0'; i++) {
-        if (names == TABLE_NAMES_SNAKE && i > 0 && letter_begins_word(&letters[i])) {
-            *next++ = '_';
-        }
-        *next++ = (char)(names == TABLE_NAMES_EXACT ? letters[i] : tolower(letters[i]));
-    }
-    return spelled;
-}
-
 bool mapping_has_one_table(const struct config *config)
 {
     return config->table.match == NULL && strchr(config->output_table, '{') == NULL;
@@ -47,43 +25,16 @@ bool mapping_has_one_table(const struct config *config)
 
 char *mapping_pattern(const struct config *config, const char *topic)
 {
-    const char *pattern = config->output_table;
-    struct buffer filled = {0};
+    const struct table_settings *table = &config->table;
 
-    if (config->table.match == NULL) {
-        return mem_text(pattern);
-    }
-    for (const char *at = pattern; *at != '\0'; at++) {
-        const int number = config_match_placeholder(at);
-        char *group = config_match_group(config->table.match, topic, number);
-
-        if (group != NULL && number != 0) {
-            char *spelled = mapping_name(config->table.names, group);
-
-            for (const char *letter = spelled; *letter != '\0'; letter++) {
-                strbuf_add(&filled, "%c", *letter == '.' ? '_' : *letter);
-            }
-            free(spelled);
-            at += 2;
-        } else if (group != NULL && (*at != '.' || filled.size > 0)) { /* no empty schema */
-            strbuf_add(&filled, "%c", *at);
-        }
-        free(group);
-    }
-    if (filled.size > 0 && strbuf_text(&filled)[filled.size - 1] != '.') {
-        return strbuf_take(&filled);
-    }
-    free(filled.at);
-
-    /* The topic doesn't match, or its groups leave no name. A schema that is spelled out stays. */
-    const size_t size = strcspn(pattern, ".{");
-
-    return mem_print("%.*s{topic}", pattern[size] == '.' ? (int)size + 1 : 0, pattern);
+    return table->match == NULL
+               ? mem_text(config->output_table)
+               : config_match_fill(table->match, config->output_table, table->names, topic);
 }
 
 char *mapping_table(enum table_names_setting names, const char *pattern, const char *topic)
 {
-    char *spelled = mapping_name(names, topic);
+    char *spelled = config_mapping_name(names, topic);
     char *whole = mem_text(spelled);
     char *rest;
     char *table;
@@ -268,7 +219,7 @@ char *mapping_misspelt(const struct mapping_scope *scope, const char *field)
     const char *lists[] = {settings->exclude, settings->include, settings->rename,
                            settings->key_fields};
     const struct mapping_scope own = {.config = scope->config, .topic = scope->topic};
-    char *spelled = mapping_name(settings->names, field);
+    char *spelled = config_mapping_name(settings->names, field);
     char *found = NULL;
 
     for (size_t l = 0; l < COUNT(lists); l++) {
@@ -308,7 +259,8 @@ char *mapping_column(const struct mapping_scope *scope, const char *field)
             renamed = name;
         }
     }
-    column = renamed != NULL ? mem_text(renamed) : mapping_name(scope->config->table.names, field);
+    column = renamed != NULL ? mem_text(renamed)
+                             : config_mapping_name(scope->config->table.names, field);
     strlist_deinit(&entries);
     return column;
 }

@@ -11,6 +11,7 @@
 #define MAPPING_H
 
 #include "config/config.h"
+#include "config/config_mapping.h"
 
 /* Whose fields are meant. Borrows its members. */
 struct mapping_scope {
@@ -22,14 +23,10 @@ struct mapping_scope {
 /* False: each field has the column of its own name. */
 bool mapping_is_set(const struct table_settings *settings);
 
-/* The name as output.table.names spells it. Only ASCII letters change, as in PostgreSQL. */
-char *mapping_name(enum table_names_setting names, const char *name);
-
 /* True: output.table is one table for all topics. */
 bool mapping_has_one_table(const struct config *config);
 
-/* output.table as it holds for this topic: with the groups of output.table.match filled in. Their
- * dots become '_', so only the setting's own dot separates a schema. */
+/* output.table as it holds for this topic: with the groups of output.table.match filled in. */
 char *mapping_pattern(const struct config *config, const char *topic);
 
 /* As config_table_name, for such a pattern or a part of it. What the pattern spells out stays. */

@@ -80,8 +80,8 @@ void near_miss_find_in_sample(const struct targets *targets, struct target *targ
 /* The setting that gives the field that column; the caller frees it. */
 static char *near_miss_setting(const char *field, const char *column)
 {
-    char *lower = mapping_name(TABLE_NAMES_LOWER, field);
-    char *snake = mapping_name(TABLE_NAMES_SNAKE, field);
+    char *lower = config_mapping_name(TABLE_NAMES_LOWER, field);
+    char *snake = config_mapping_name(TABLE_NAMES_SNAKE, field);
     struct buffer setting = {0};
 
     if (strcmp(lower, column) == 0 || strcmp(snake, column) == 0) {

@@ -9,6 +9,8 @@
 #include "table/mapping.h"
 #include "table/soft_delete.h"
 
+#include <assert.h>
+
 #define NAMES_CHANGED "# output.table.names was changed\n"
 #define STRING_KEYS   "key.format = " FORMAT_STRING "\n"
 
@@ -27,13 +29,38 @@ static void stored_add_list(struct buffer *text, const char *name, const char *l
     strlist_deinit(&entries);
 }
 
-static void stored_add_word(struct buffer *text, const char *name, int value)
+/* A default isn't stored. Nor is output.table.upsert = merge, since earlier releases haven't. */
+static void stored_add_row(struct buffer *text, const struct config *config,
+                           const struct config_row *row)
 {
-    for (const struct config_word *word = config_row(name)->words; word->word != NULL; word++) {
-        if (word->value == value && strcmp(word->word, config_row(name)->fallback) != 0) {
-            stored_add_list(text, name, word->word);
+    const struct table_settings *settings = &config->table;
+    const void *field = (const char *)config + row->offset;
+
+    if (field == &settings->match && settings->match != NULL) {
+        /* The groups mean nothing without their places. */
+        strbuf_add(text, "output.table = %s\noutput.table.match = %s\n", config->output_table,
+                   settings->match);
+    } else if (row->type == CONFIG_TYPE_TEXT) {
+        stored_add_list(text, row->name, *(char *const *)field);
+    } else if (field != &settings->upsert || settings->upsert == TABLE_UPSERT_IGNORE) {
+        assert(row->type == CONFIG_TYPE_WORD);
+        for (const struct config_word *word = row->words; word->word != NULL; word++) {
+            if (word->value == *(const int *)field && strcmp(word->word, row->fallback) != 0) {
+                stored_add_list(text, row->name, word->word);
+            }
         }
     }
+}
+
+/* NULL = the mapping has no such place. */
+static const struct config_row *stored_row(int place)
+{
+    for (size_t i = 0; i < CONFIG_ROW_COUNT; i++) {
+        if (CONFIG_ROWS[i].stored_place == place) {
+            return &CONFIG_ROWS[i];
+        }
+    }
+    return NULL;
 }
 
 /* The rest of the line that begins so, for the caller to free; NULL = there is none. */
@@ -68,20 +95,8 @@ char *stored_mapping_write(const struct config *config, const char *stored)
     const enum table_names_setting names = stored_names(stored);
     struct buffer text = {0};
 
-    stored_add_word(&text, "output.table.rules", (int)settings->rules);
-    if (settings->match != NULL) { /* the groups mean nothing without their places */
-        strbuf_add(&text, "output.table = %s\noutput.table.match = %s\n", config->output_table,
-                   settings->match);
-    }
-    stored_add_word(&text, "output.table.names", (int)settings->names);
-    stored_add_list(&text, "output.table.rename", settings->rename);
-    stored_add_list(&text, "output.table.exclude", settings->exclude);
-    stored_add_list(&text, "output.table.include", settings->include);
-    stored_add_list(&text, "output.table.key.fields", settings->key_fields);
-    stored_add_word(&text, "output.table.deletes", (int)settings->deletes);
-    stored_add_list(&text, "output.table.deleted.column", settings->deleted_column);
-    if (settings->upsert == TABLE_UPSERT_IGNORE) { /* earlier releases have stored no `merge` */
-        stored_add_word(&text, "output.table.upsert", (int)settings->upsert);
+    for (int place = 1; stored_row(place) != NULL; place++) {
+        stored_add_row(&text, config, stored_row(place));
     }
     if (config->key_format != NULL && strcmp(config->key_format, FORMAT_STRING) == 0) {
         strbuf_add(&text, STRING_KEYS); /* earlier releases have stored no other format */
@@ -261,7 +276,7 @@ static bool moves_add_table(struct moves *moves, const struct target *old, const
     const size_t old_prefix = old->schema == NULL ? 0 : strlen(old->schema) + 1;
     const char *name = now->sql_name + (now->schema == NULL ? 0 : strlen(now->schema) + 1);
 
-    if (moves->def->compat.release != RELEASE_NONE) {
+    if (moves->def->compat.release != RELEASE_TODAY) {
         return err_set(
             err, ERR_SETTINGS, 0,
             "the new mapping would rename the table %s. But the job knows only by that name "

@@ -121,8 +121,8 @@ enum table_order {
     ORDER_SINGLE, /* a trigger must see each row: one statement for each */
 };
 
-/* The earlier release of Oncesink that has filled the table, if any (compat.h). */
-enum table_release { RELEASE_NONE, RELEASE_0_3, RELEASE_0_2 };
+/* Whose rules the table has: those of today, or of the release that has filled it (compat.h). */
+enum table_release { RELEASE_TODAY, RELEASE_0_3, RELEASE_0_2 };
 
 struct serial_key {
     uint64_t number; /* plus 1 */

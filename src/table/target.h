@@ -158,15 +158,17 @@ void target_warnings_row(struct target *target, const struct table_settings *set
 void target_warnings_end(struct target *target, const struct batch *batch,
                          const struct records *records);
 
-/* After such a run, too: warns if output.table.match fits no topic. Warns once of each entry of the
- * mapping that has matched no field. That waits for a minute, or for targets_free, if a topic
- * without records may have it. */
-void targets_warn_of_entries(struct targets *targets);
-
 /* After such a run, too, since the advice depends on the source that the events have told. */
 void targets_warn_of_cascades(struct targets *targets);
 
 /* The names of the row's fields, for a message; the caller frees them. */
 char *target_field_names(const struct change *change);
+
+/* ---- target_entries.c ---- */
+
+/* After a run that has succeeded: warns if output.table.match fits no topic. Warns once of each
+ * entry of the mapping that has matched no field. That waits for a minute, or for targets_free, if
+ * a topic without records may have it. */
+void targets_warn_of_entries(struct targets *targets);
 
 #endif

@@ -1,7 +1,7 @@
 /* What records of an error topic say of their input record, as librdkafka reads them back. */
 #include "support_mock.h"
 
-#include "core/output_reader.h"
+#include "core/range_reader.h"
 #include "kafka/record_headers.h"
 #include "protocol/packed_headers.h"
 
@@ -92,8 +92,8 @@ static void an_error_record_gives_back_its_input_record(void **state)
 {
     struct mock *mock = mock_new(1);
     struct patience patience = mock_patience(120000);
-    struct output_span span = {.topic = "errors", .until = COUNT};
-    struct output_reader *reader = NULL;
+    struct range_span span = {.topic = "errors", .until = COUNT};
+    struct range_reader *reader = NULL;
     struct err err = {0};
     int found = 0;
 
@@ -103,10 +103,10 @@ static void an_error_record_gives_back_its_input_record(void **state)
         produce(mock, RECORDS[i].headers);
     }
     assert_int_equal(rd_kafka_flush(mock->feeder, 20000), 0);
-    assert_true(output_reader_new(&mock->config, CLIENT_OUTPUT, &reader, &err));
-    assert_true(output_reader_read(reader, &span, 1, on_found, &found, &patience, &err));
+    assert_true(range_reader_new(&mock->config, CLIENT_OUTPUT, &reader, &err));
+    assert_true(range_reader_read(reader, &span, 1, on_found, &found, &patience, &err));
     assert_int_equal(found, COUNT);
-    output_reader_free(reader);
+    range_reader_free(reader);
     mock_free(mock);
 }
 

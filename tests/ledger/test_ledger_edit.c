@@ -409,7 +409,7 @@ static void what_is_rewound_is_still_the_same_topic(void **state)
     assert_false(ledger_batch_began(ledger, 3, &input, &offset, &err));
     assert_int_equal(err.kind, ERR_USAGE);
     must(ledger_begin(ledger, &err));
-    must(ledger_rewind(ledger, &input, &err));
+    must(ledger_input_move(ledger, &input, &err));
     must(ledger_commit(ledger, &err));
     must(ledger_input_began(ledger, &input, &began, &err));
     assert_int_equal(began.offset, 0);

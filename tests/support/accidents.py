@@ -219,7 +219,7 @@ class Day:
         """Where no evidence is left, no command can announce anything. The job says what it can't know."""
         if "has no record of this job" in text:
             self.lost.covered |= self.destroyed
-        if re.search(rf"[Ii]f '?{self.input}'? was created again", text):
+        if re.search(rf"[Ii]f '?{self.input}'? was recreated", text):
             self.lost.covered |= self.deleted | (self.expired if "records are lost, too" in text else set())
         if re.search(r"nothing tells whether .* is duplicated", text):
             self.duplicated.covered |= self.forgotten

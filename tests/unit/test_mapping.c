@@ -23,10 +23,11 @@ static void assert_name(char *name, const char *expected)
 static void names_change_only_ascii_letters(void **state)
 {
     (void)state;
-    assert_name(mapping_name(TABLE_NAMES_EXACT, "firstName"), "firstName");
-    assert_name(mapping_name(TABLE_NAMES_LOWER, "ÄrgerID"), "Ärgerid");
-    assert_name(mapping_name(TABLE_NAMES_SNAKE, "HTTPServer2UserID"), "http_server2_user_id");
-    assert_name(mapping_name(TABLE_NAMES_SNAKE, "First_Name"), "first_name");
+    assert_name(config_mapping_name(TABLE_NAMES_EXACT, "firstName"), "firstName");
+    assert_name(config_mapping_name(TABLE_NAMES_LOWER, "ÄrgerID"), "Ärgerid");
+    assert_name(config_mapping_name(TABLE_NAMES_SNAKE, "HTTPServer2UserID"),
+                "http_server2_user_id");
+    assert_name(config_mapping_name(TABLE_NAMES_SNAKE, "First_Name"), "first_name");
 }
 
 static void only_the_placeholders_of_a_table_change(void **state)

@@ -335,7 +335,7 @@ static bool count_records(const struct restarting *it, bool keeps, struct err *e
                              (knows_ends ? next : partition->log[OFFSET_LOG_END]) - partition->to);
         }
         if (partition->partition == 0 && (partition->is_other || is_new)) {
-            answer_add(answer, "%s%s was created again, %s.", is_new ? "If " : "", partition->topic,
+            answer_add(answer, "%s%s was recreated, %s.", is_new ? "If " : "", partition->topic,
                        is_new ? "which a new ledger can't tell, the old topic's records aren't read"
                               : "so the old topic's records aren't read");
             answer->lost.is_unknown = true;
@@ -384,7 +384,7 @@ static bool put_inputs(const struct survey *survey, struct err *err)
         if (unnamed_input_moves(survey, &input)) {
             input.next_offset = input.first_offset;
             input.leader_epoch = -1;
-            ok = ledger_rewind(survey->ledger, &input, err) &&
+            ok = ledger_input_move(survey->ledger, &input, err) &&
                  ledger_input_put_began(survey->ledger, input.topic, input.partition,
                                         input.next_offset, err);
         }

@@ -203,7 +203,7 @@ static bool find_old_topics(struct retrying *it, struct err *err)
             continue;
         }
         fprintf(stderr,
-                "warning: '%s' was created again, and its table compares kafka_offset. A record of "
+                "warning: '%s' was recreated, and its table compares kafka_offset. A record of "
                 "the old topic may replace a row of the new one.\n",
                 input->topic);
         survey->answer.lost.is_unknown = true;
@@ -285,7 +285,7 @@ static void tell_errors(const struct retrying *it)
          "left out, as the database may have their rows: a ledger that is lost may have "
          "retried them. Look there. If a row is missing, name its record with --record, "
          "and add --assume missing"},
-        {it->old, "left out, as their topic was created again since. The table compares "
+        {it->old, "left out, as their topic was recreated since. The table compares "
                   "kafka_offset, so they could replace rows of the new topic. Insert them "
                   "yourself. If no such row can have a record's key, name the record with "
                   "--record, and add --assume missing"},

@@ -188,7 +188,7 @@ bool moved_inputs_put(const struct survey *survey, struct err *err)
 
         ok = partition->input != NULL && !partition->is_other &&
                      partition->to < partition->input->next_offset
-                 ? ledger_rewind(survey->ledger, &input, err)
+                 ? ledger_input_move(survey->ledger, &input, err)
                  : ledger_input_put(survey->ledger, &input, err);
         if (ok && partition->is_other) {
             ok = ledger_input_put_began(survey->ledger, partition->topic, partition->partition,

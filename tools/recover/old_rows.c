@@ -138,7 +138,7 @@ static bool old_rows_judge(struct old_rows *rows, struct err *harm, struct err *
     /* The entries of oncesink_set_aside don't tell which topic of that name they are of. */
     if (config->group_share && config->on_bad_record != ON_BAD_RECORD_STOP) {
         fprintf(stderr,
-                "warning: '%s' was created again, and the table %s compares kafka_offset. So don't "
+                "warning: '%s' was recreated, and the table %s compares kafka_offset. So don't "
                 "retry dead letters of the old topic: they may replace the new one's rows. Insert "
                 "them yourself.\n",
                 rows->topic, def->name);

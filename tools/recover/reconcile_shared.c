@@ -238,7 +238,7 @@ static bool prove_copies(struct last_search *it, struct err *err)
             answer_add(&it->survey->answer,
                        "Retention has deleted the last record that was copied of %s[%" PRId32
                        "]. If "
-                       "%s was created again, its first %" PRId64 " records are lost, too.",
+                       "%s was recreated, its first %" PRId64 " records are lost, too.",
                        input->topic, input->partition, input->topic, copy->next);
             it->survey->answer.lost.is_unknown = true;
         }
@@ -327,7 +327,7 @@ static void tell_input(const struct survey_partition *partition, const char *unt
                    "%s[%" PRId32 "]: %s. The job begins at %" PRId64
                    ", by auto.offset.reset. If it "
                    "has read this partition before, records come twice or are skipped. If %s was "
-                   "created again, the old topic's unread records are lost.",
+                   "recreated, the old topic's unread records are lost.",
                    partition->topic, partition->partition, now, partition->to, partition->topic);
     } else if (!last_copied) {
         answer_add(answer, "%s[%" PRId32 "]: %s, and the job goes on there.", partition->topic,

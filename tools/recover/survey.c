@@ -4,7 +4,7 @@
 #include "base/advice.h"
 #include "base/clock.h"
 #include "base/log.h"
-#include "core/output_reader.h"
+#include "core/range_reader.h"
 #include "kafka/client_reaper.h"
 #include "ledger/ledger_edit.h"
 
@@ -90,7 +90,7 @@ void survey_forget(struct survey *survey)
     ledger_inputs_deinit(&survey->outdated.ahead);
     free(survey->old_tables);
     free(survey->read_tables);
-    output_reader_free(survey->reader);
+    range_reader_free(survey->reader);
     survey_forget_topics(survey);
     survey_close_ledger(survey);
     answer_reset(&survey->answer);

@@ -100,7 +100,7 @@ struct survey {
     char *read_tables; /* of user_sql_read_tables */
 
     struct survey_side partitions[SIDES];
-    struct output_reader *reader;
+    struct range_reader *reader;
     enum client_purpose reader_purpose;
 
     /* What the command says. survey_run prints it. */

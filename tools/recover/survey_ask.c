@@ -3,7 +3,7 @@
 
 #include "base/mem.h"
 #include "base/wait.h"
-#include "core/output_reader.h"
+#include "core/range_reader.h"
 #include "core/topics_inputs.h"
 #include "kafka/first_records.h"
 #include "kafka/group_members.h"
@@ -93,7 +93,7 @@ bool survey_ask_stable(struct survey *survey, struct err *err)
 
 struct reading {
     struct survey_partition *partitions;
-    struct output_span *spans; /* beside them */
+    struct range_span *spans; /* beside them */
     survey_found found;
     void *arg;
 };
@@ -114,19 +114,19 @@ static bool on_record(void *arg, size_t span, const rd_kafka_message_t *message,
 static bool take_reader(struct survey *survey, enum client_purpose purpose, struct err *err)
 {
     if (survey->reader != NULL && survey->reader_purpose != purpose) {
-        output_reader_free(survey->reader);
+        range_reader_free(survey->reader);
         survey->reader = NULL;
     }
     survey->reader_purpose = purpose;
     return survey->reader != NULL ||
-           output_reader_new(survey->config, purpose, &survey->reader, err);
+           range_reader_new(survey->config, purpose, &survey->reader, err);
 }
 
 bool survey_read(struct survey *survey, enum side side, enum client_purpose purpose,
                  survey_found found, void *arg, struct err *err)
 {
     struct survey_side *partitions = &survey->partitions[side];
-    struct output_span *spans = mem_array(partitions->count, sizeof(*spans));
+    struct range_span *spans = mem_array(partitions->count, sizeof(*spans));
     struct reading reading = {
         .partitions = partitions->items, .spans = spans, .found = found, .arg = arg};
     bool any = false;
@@ -135,15 +135,15 @@ bool survey_read(struct survey *survey, enum side side, enum client_purpose purp
     for (size_t i = 0; i < partitions->count; i++) {
         const struct survey_partition *partition = &partitions->items[i];
 
-        spans[i] = (struct output_span){.topic = partition->topic,
-                                        .partition = partition->partition,
-                                        .from = partition->from,
-                                        .until = partition->until};
+        spans[i] = (struct range_span){.topic = partition->topic,
+                                       .partition = partition->partition,
+                                       .from = partition->from,
+                                       .until = partition->until};
         any |= partition->from < partition->until;
     }
     ok = !any || (take_reader(survey, purpose, err) &&
-                  output_reader_read(survey->reader, spans, partitions->count, on_record, &reading,
-                                     &survey->patience, err));
+                  range_reader_read(survey->reader, spans, partitions->count, on_record, &reading,
+                                    &survey->patience, err));
     for (size_t i = 0; i < partitions->count; i++) {
         partitions->items[i].from = spans[i].from;
     }

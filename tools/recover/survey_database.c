@@ -119,7 +119,7 @@ static bool follow_forgotten_input(struct survey *survey, struct survey_partitio
         return true;
     }
     fprintf(stderr,
-            "%s was created again after the database's last batch. The job reads the new topic "
+            "%s was recreated after the database's last batch. The job reads the new topic "
             "again, but the old one's later records are lost.\n",
             partition->topic);
     return old_rows_check(survey, partition->topic, err);

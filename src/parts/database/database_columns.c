@@ -52,7 +52,7 @@ static bool columns_define_target(const struct database_columns *columns, struct
                              err)) {
         return false;
     }
-    if (columns->is_shared && target->def != NULL && target->def->compat.release != RELEASE_NONE) {
+    if (columns->is_shared && target->def != NULL && target->def->compat.release != RELEASE_TODAY) {
         return err_set(
             err, ERR_SETTINGS, 0,
             "group.share = true can't go with the table %s: it is filled by the rules of "

@@ -46,7 +46,7 @@ bool topic_check_writer(const struct ledger_topic *it, const struct ledger_image
                         struct err *err)
 {
     if (tail->writer[0] == '\0' || tail->head.timeline.commits < it->replica.acknowledged) {
-        return topic_refuse_lost(it, "has lost its end, or was created again", err);
+        return topic_refuse_lost(it, "has lost its end, or was recreated", err);
     }
     return strcmp(tail->writer, it->replica.timeline.id) == 0 ||
            err_set(err, ERR_LOCKED, 0,

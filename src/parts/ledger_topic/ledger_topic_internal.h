@@ -40,8 +40,8 @@ struct ledger_topic {
     struct patience patience;
     rd_kafka_t *admin;
     struct topic_metadata *metadata;
-    struct output_reader *reader; /* only while the topic is read */
-    struct ledger_file file;      /* zero if we only read */
+    struct range_reader *reader; /* only while the topic is read */
+    struct ledger_file file;     /* zero if we only read */
 
     struct membership *membership;
     struct strlist subscription;

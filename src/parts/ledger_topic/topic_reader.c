@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "config/config_tools.h"
-#include "core/output_reader.h"
+#include "core/range_reader.h"
 #include "kafka/client_reaper.h"
 
 #include <inttypes.h>
@@ -35,7 +35,7 @@ bool topic_connect(struct ledger_topic *it, struct err *err)
 
 void topic_end_reading(struct ledger_topic *it)
 {
-    output_reader_free(it->reader);
+    range_reader_free(it->reader);
     it->reader = NULL;
 }
 
@@ -189,7 +189,7 @@ static bool reading_take(void *arg, size_t span, const rd_kafka_message_t *messa
 bool topic_read(struct ledger_topic *it, struct offset_span span, struct ledger_image *image,
                 struct ledger_restore *restore, struct err *err)
 {
-    struct output_span unread = {.topic = it->name, .from = span.from, .until = span.until};
+    struct range_span unread = {.topic = it->name, .from = span.from, .until = span.until};
     struct topic_reading reading = {.topic = it,
                                     .span = span,
                                     .image = image,
@@ -201,10 +201,10 @@ bool topic_read(struct ledger_topic *it, struct offset_span span, struct ledger_
         return true;
     }
     if (it->reader == NULL &&
-        !output_reader_new(it->config, CLIENT_OUTPUT_COMMITTED, &it->reader, err)) {
+        !range_reader_new(it->config, CLIENT_OUTPUT_COMMITTED, &it->reader, err)) {
         return false;
     }
-    ok = output_reader_read(it->reader, &unread, 1, reading_take, &reading, &it->patience, err);
+    ok = range_reader_read(it->reader, &unread, 1, reading_take, &reading, &it->patience, err);
     wait_over();
     if (ok || reading.has_failed) {
         return ok;

@@ -109,7 +109,7 @@ static bool writer_may_go_on(struct ledger_topic *it, const struct patience *pat
     const enum err_kind kind = client_errors_kind(writer->refusal);
 
     if (writer->went_back) {
-        return topic_refuse_lost(it, "has lost its end, or was created again", err);
+        return topic_refuse_lost(it, "has lost its end, or was recreated", err);
     }
     if (writer->refusal != RD_KAFKA_RESP_ERR_NO_ERROR) {
         return err_set(

@@ -52,8 +52,8 @@ struct markers {
     struct ledger_outputs rows;
     struct marker_partition *partitions;
     size_t count;
-    struct output_span *spans; /* of the next reading */
-    size_t *span_partitions;   /* beside them: index into `partitions` */
+    struct range_span *spans; /* of the next reading */
+    size_t *span_partitions;  /* beside them: index into `partitions` */
     size_t span_count;
 };
 
@@ -149,7 +149,7 @@ static void markers_add_span(struct markers *markers, size_t index, int64_t from
 
     if (partition->may_read && from >= partition->log[OFFSET_LOG_START]) {
         markers->span_partitions[markers->span_count] = index;
-        markers->spans[markers->span_count++] = (struct output_span){
+        markers->spans[markers->span_count++] = (struct range_span){
             .topic = partition->row.topic,
             .partition = partition->row.partition,
             .from = from,
@@ -160,17 +160,17 @@ static void markers_add_span(struct markers *markers, size_t index, int64_t from
 
 /* Reads the spans, and forgets them. */
 static bool markers_read(struct markers *markers, enum client_purpose purpose,
-                         output_reader_found found, struct err *err)
+                         range_reader_found found, struct err *err)
 {
     struct runtime *runtime = markers->recovery->runtime;
     struct patience patience = loop_patience(&runtime->loop, -1);
-    struct output_reader *reader = NULL;
+    struct range_reader *reader = NULL;
     bool ok =
-        markers->span_count == 0 || (output_reader_new(runtime->config, purpose, &reader, err) &&
-                                     output_reader_read(reader, markers->spans, markers->span_count,
-                                                        found, markers, &patience, err));
+        markers->span_count == 0 || (range_reader_new(runtime->config, purpose, &reader, err) &&
+                                     range_reader_read(reader, markers->spans, markers->span_count,
+                                                       found, markers, &patience, err));
 
-    output_reader_free(reader);
+    range_reader_free(reader);
     markers->span_count = 0;
     return ok;
 }
@@ -199,7 +199,7 @@ static bool on_aborted(void *arg, size_t span, const rd_kafka_message_t *message
 
 /* Compaction may have deleted the record. Then neither kind of consumer finds it. */
 static bool markers_read_last(struct markers *markers, enum client_purpose purpose,
-                              output_reader_found found, struct err *err)
+                              range_reader_found found, struct err *err)
 {
     for (size_t i = 0; i < markers->count; i++) {
         const struct marker_partition *partition = &markers->partitions[i];

@@ -13,14 +13,14 @@ struct tail_scan {
     const struct recovery *recovery;
     struct copied_tails *copied;
     bool *is_asked; /* beside the topics' inputs */
-    struct output_span *spans;
+    struct range_span *spans;
     size_t count;
 };
 
 static void add_span(struct tail_scan *scan, const char *topic, int32_t partition)
 {
     scan->spans = mem_grow(scan->spans, scan->count + 1, sizeof(*scan->spans));
-    scan->spans[scan->count++] = (struct output_span){.topic = topic, .partition = partition};
+    scan->spans[scan->count++] = (struct range_span){.topic = topic, .partition = partition};
 }
 
 /* Adds each output partition once: `reached` has a flag for each of the topics' outputs. */
@@ -138,7 +138,7 @@ static bool read_spans(struct tail_scan *scan, struct err *err)
 {
     struct runtime *runtime = scan->recovery->runtime;
     struct patience patience = loop_patience(&runtime->loop, -1);
-    struct output_reader *reader = NULL;
+    struct range_reader *reader = NULL;
     bool any = false;
     bool ok;
 
@@ -148,9 +148,9 @@ static bool read_spans(struct tail_scan *scan, struct err *err)
     if (!any) {
         return true;
     }
-    ok = output_reader_new(runtime->config, CLIENT_OUTPUT_COMMITTED, &reader, err) &&
-         output_reader_read(reader, scan->spans, scan->count, on_found, scan, &patience, err);
-    output_reader_free(reader);
+    ok = range_reader_new(runtime->config, CLIENT_OUTPUT_COMMITTED, &reader, err) &&
+         range_reader_read(reader, scan->spans, scan->count, on_found, scan, &patience, err);
+    range_reader_free(reader);
     return ok;
 }
 

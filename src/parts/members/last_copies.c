@@ -6,7 +6,7 @@
 #include "base/advice.h"
 #include "base/hash.h"
 #include "base/mem.h"
-#include "core/output_reader.h"
+#include "core/range_reader.h"
 #include "kafka/list_offsets.h"
 
 #include <inttypes.h>
@@ -79,7 +79,7 @@ void last_copies_note(struct copied_input *input, size_t output, const rd_kafka_
 struct proving {
     struct copied_input **inputs;
     struct listed_offset *starts, *ends;
-    struct output_span *spans;
+    struct range_span *spans;
     size_t count;
     size_t round; /* an index into each input's copies */
 };
@@ -99,9 +99,9 @@ static bool proving_plan_round(struct proving *proving)
 
     for (size_t i = 0; i < proving->count; i++) {
         struct copied_input *input = proving->inputs[i];
-        struct output_span *span = &proving->spans[i];
+        struct range_span *span = &proving->spans[i];
 
-        *span = (struct output_span){.topic = input->topic, .partition = input->partition};
+        *span = (struct range_span){.topic = input->topic, .partition = input->partition};
         if (proving->round >= input->count ||
             (proving->round > 0 && input->proof != COPIES_OTHER)) {
             continue;
@@ -145,7 +145,7 @@ bool last_copies_prove(struct last_copies *copies, const struct config *config, 
                               .starts = mem_array(copies->count, sizeof(*proving.starts)),
                               .ends = mem_array(copies->count, sizeof(*proving.ends)),
                               .spans = mem_array(copies->count, sizeof(*proving.spans))};
-    struct output_reader *reader = NULL;
+    struct range_reader *reader = NULL;
     bool ok;
 
     for (size_t i = 0; i < copies->count; i++) {
@@ -161,12 +161,12 @@ bool last_copies_prove(struct last_copies *copies, const struct config *config, 
     ok = proving.count == 0 ||
          (list_offsets_get(admin, OFFSET_LOG_START, proving.starts, proving.count, patience, err) &&
           list_offsets_get(admin, OFFSET_LOG_END, proving.ends, proving.count, patience, err) &&
-          output_reader_new(config, CLIENT_INPUT_LOG, &reader, err));
+          range_reader_new(config, CLIENT_INPUT_LOG, &reader, err));
     for (; ok && proving_plan_round(&proving); proving.round++) {
-        ok = output_reader_read(reader, proving.spans, proving.count, proving_on_original, &proving,
-                                patience, err);
+        ok = range_reader_read(reader, proving.spans, proving.count, proving_on_original, &proving,
+                               patience, err);
     }
-    output_reader_free(reader);
+    range_reader_free(reader);
     free(proving.inputs);
     free(proving.starts);
     free(proving.ends);

@@ -10,6 +10,23 @@
 struct job;
 struct recovery;
 
+/* Zero at first. */
+struct members {
+    /* rebalance.c */
+    int64_t look_ms;  /* job clock: when to look at the group's members next */
+    int64_t leave_ms; /* job clock: the earliest time to rejoin for partitions without owner */
+    int64_t leave_pause_ms;   /* the back-off between these rejoins; 0 = all have an owner */
+    size_t taken;             /* input partitions that consumers of somebody else have */
+    int64_t member_looked_ms; /* CLOCK_MONOTONIC: the last check whether we are in the group */
+    int64_t outside_ms;       /* CLOCK_MONOTONIC: since when we aren't in it; 0 = we are */
+    int64_t outside_told_ms;  /* CLOCK_MONOTONIC: when the log last said so */
+
+    /* shared_stage.c */
+    int64_t drops;                  /* SQL batches that were given up in a row (M6, reacquire), */
+    int64_t dropped_ms;             /* … CLOCK_MONOTONIC: when the last one was, */
+    char dropped_for[ERR_TEXT_MAX]; /* … and why */
+};
+
 /* Joins the group. */
 MUST_CHECK bool members_open(struct job *job, struct err *err);
 

@@ -36,20 +36,20 @@ static void membership_warn_if_outside(struct job *job)
     const struct config *config = job->runtime.config;
     int64_t now_ms = clock_monotonic_ms();
 
-    if (now_ms - job->member_looked_ms < MEMBERSHIP_CHECK_MS) {
+    if (now_ms - job->members.member_looked_ms < MEMBERSHIP_CHECK_MS) {
         return;
     }
-    job->member_looked_ms = now_ms;
+    job->members.member_looked_ms = now_ms;
     /* While no topic matches a pattern, there is nothing to join for. */
     if (membership_is_there(job->delivery.membership) || config->input_topics.count == 0) {
-        job->outside_ms = 0;
+        job->members.outside_ms = 0;
         return;
     }
-    if (job->outside_ms == 0) {
-        job->outside_ms = now_ms;
+    if (job->members.outside_ms == 0) {
+        job->members.outside_ms = now_ms;
     }
-    if (members_are_without_us(job) && now_ms - job->outside_told_ms >= OUTSIDE_TOLD_MS) {
-        job->outside_told_ms = now_ms;
+    if (members_are_without_us(job) && now_ms - job->members.outside_told_ms >= OUTSIDE_TOLD_MS) {
+        job->members.outside_told_ms = now_ms;
         log_warning(
             "the group '%s' hasn't taken this process in; trying again. Brokers refuse a "
             "session.timeout.ms (%" PRId64 ") below their group.min.session.timeout.ms (by "
@@ -63,7 +63,8 @@ static void membership_warn_if_outside(struct job *job)
 
 bool members_are_without_us(const struct job *job)
 {
-    return job->outside_ms > 0 && clock_monotonic_ms() - job->outside_ms >= OUTSIDE_MS;
+    return job->members.outside_ms > 0 &&
+           clock_monotonic_ms() - job->members.outside_ms >= OUTSIDE_MS;
 }
 
 /* A rebalance ends the batch under way. */
@@ -104,7 +105,8 @@ static void group_check_schedule(struct job *job, int64_t pause_ms)
 {
     const char digits[] = {job->runtime.identity->uuid[0], job->runtime.identity->uuid[1], '\0'};
 
-    job->look_ms = clock_now_ms(&job->runtime.clock) + pause_ms + 4 * strtoll(digits, NULL, 16);
+    job->members.look_ms =
+        clock_now_ms(&job->runtime.clock) + pause_ms + 4 * strtoll(digits, NULL, 16);
 }
 
 bool members_open(struct job *job, struct err *err)
@@ -208,16 +210,16 @@ static bool rebalance_serve(struct job *job, struct err *err)
 static bool leave_for_orphans(struct job *job, const struct group_survey *survey, struct err *err)
 {
     int64_t now_ms = clock_now_ms(&job->runtime.clock);
-    bool at_once = survey->up_to_us && job->leave_pause_ms == 0;
+    bool at_once = survey->up_to_us && job->members.leave_pause_ms == 0;
 
-    if (job->leave_ms == 0) {
+    if (job->members.leave_ms == 0) {
         /* The last owner goes first, but may never notice: it may have old settings. */
-        job->leave_ms = now_ms + CHECK_MS;
+        job->members.leave_ms = now_ms + CHECK_MS;
     }
-    if (!at_once && now_ms < job->leave_ms) {
+    if (!at_once && now_ms < job->members.leave_ms) {
         return true;
     }
-    if (job->leave_pause_ms == 0) {
+    if (job->members.leave_pause_ms == 0) {
         log_notice(
             "nobody has %zu input partitions: leaving the group, so that a rebalance assigns them",
             survey->orphans);
@@ -227,8 +229,9 @@ static bool leave_for_orphans(struct job *job, const struct group_survey *survey
                     "and may their users read them?",
                     survey->orphans);
     }
-    job->leave_pause_ms = job->leave_pause_ms == 0 ? CHECK_MS : 2 * job->leave_pause_ms;
-    job->leave_ms = now_ms + job->leave_pause_ms;
+    job->members.leave_pause_ms =
+        job->members.leave_pause_ms == 0 ? CHECK_MS : 2 * job->members.leave_pause_ms;
+    job->members.leave_ms = now_ms + job->members.leave_pause_ms;
     members_release(job); /* else their next owner fences our producer */
     group_assignment_deinit(&job->topics.assignment);
     return membership_leave(job->delivery.membership, err);
@@ -240,7 +243,7 @@ static bool group_check(struct job *job, struct err *err)
 {
     struct group_survey survey;
 
-    if (clock_now_ms(&job->runtime.clock) < job->look_ms) {
+    if (clock_now_ms(&job->runtime.clock) < job->members.look_ms) {
         return true;
     }
     topics_recheck_soon(&job->topics);
@@ -257,14 +260,14 @@ static bool group_check(struct job *job, struct err *err)
     if (!survey.settled) {
         return true;
     }
-    job->taken = survey.taken;
+    job->members.taken = survey.taken;
     if (survey.strangers[0] != '\0') {
         log_warning("%s: no process of this job, but in its group '%s'. Nobody copies the %zu "
                     "input partitions that it has. End it, or give it another group.id",
                     survey.strangers, job->runtime.config->group_id, survey.taken);
     }
     if (survey.orphans == 0) {
-        job->leave_ms = job->leave_pause_ms = 0;
+        job->members.leave_ms = job->members.leave_pause_ms = 0;
     }
     if (survey.orphans == 0 || !membership_is_there(job->delivery.membership)) {
         return true;

@@ -51,17 +51,18 @@ bool members_reacquire(struct job *job, struct err *err)
     } else {
         settle_nothing(job);
     }
-    job->drops++;
-    job->dropped_ms = clock_monotonic_ms();
-    memcpy(job->dropped_for, err->text, sizeof(job->dropped_for));
+    job->members.drops++;
+    job->members.dropped_ms = clock_monotonic_ms();
+    memcpy(job->members.dropped_for, err->text, sizeof(job->members.dropped_for));
     return loop_back_off(&job->runtime.loop,
-                         job->drops < DROPS_COUNTED ? job->drops : DROPS_COUNTED, err);
+                         job->members.drops < DROPS_COUNTED ? job->members.drops : DROPS_COUNTED,
+                         err);
 }
 
 const char *members_why_dropping(const struct job *job)
 {
-    return job->drops > 1 && clock_monotonic_ms() - job->dropped_ms < DROP_SHOWN_MS
-               ? job->dropped_for
+    return job->members.drops > 1 && clock_monotonic_ms() - job->members.dropped_ms < DROP_SHOWN_MS
+               ? job->members.dropped_for
                : NULL;
 }
 
@@ -96,7 +97,7 @@ void members_settled(struct job *job)
     int64_t took_ms = clock_now_ms(&job->runtime.clock) - job->active.plan.started_ms;
     int64_t *records_max = &job->planner.records_max;
 
-    job->drops = 0;
+    job->members.drops = 0;
     if (transaction_age_ms(job) < config->transaction_timeout_ms / 4 &&
         took_ms < config->max_poll_interval_ms / 4) {
         *records_max = *records_max < RECORDS_UNLIMITED ? 2 * *records_max : 0;

@@ -197,7 +197,7 @@ static bool unmarked_check_copy(const struct unmarked *unmarked, size_t index, s
     if (copy->proof == COPIES_EXPIRED && !is_in_ledger) {
         log_warning("group '%s' has no offset for '%s'[%" PRId32
                     "], and retention has deleted the last "
-                    "record that was copied. If '%s' was created again, its first %" PRId64
+                    "record that was copied. If '%s' was recreated, its first %" PRId64
                     " records are lost, too",
                     config->group_id, input->topic, input->partition, input->topic, copy->next);
     }

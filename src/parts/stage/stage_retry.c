@@ -21,7 +21,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "core/keeper.h"
-#include "core/output_reader.h"
+#include "core/range_reader.h"
 #include "core/topics_inputs.h"
 #include "kafka/list_offsets.h"
 #include "ledger/ledger_refused.h"
@@ -386,7 +386,7 @@ static bool later_take(void *arg, size_t range, const rd_kafka_message_t *messag
 
 /* From the range's first record up to where the job is: what follows is written after the retry. */
 static bool later_find_span(const struct later_reading *reading, uint32_t index,
-                            struct output_span *span_out, struct err *err)
+                            struct range_span *span_out, struct err *err)
 {
     const struct job *job = reading->staging->job;
     const struct retry *retry = reading->staging->retry;
@@ -396,7 +396,7 @@ static bool later_find_span(const struct later_reading *reading, uint32_t index,
     const struct ledger_input *input =
         topics_inputs_find(&job->topics, start.topic, start.partition);
 
-    *span_out = (struct output_span){.topic = start.topic, .partition = start.partition};
+    *span_out = (struct range_span){.topic = start.topic, .partition = start.partition};
     if (input == NULL || !later_events_need_range(&retry->later, index)) {
         return true;
     }
@@ -413,8 +413,8 @@ bool retry_read_later(struct staging *staging, struct err *err)
 {
     struct retry *retry = staging->retry;
     struct later_reading reading = {.staging = staging, .patience = stage_patience(staging->job)};
-    struct output_reader *reader = NULL;
-    struct output_span *spans;
+    struct range_reader *reader = NULL;
+    struct range_span *spans;
     bool ok = true;
 
     if (retry == NULL || !retry->later.is_due || err->kind != ERR_TEMPORARY) {
@@ -424,12 +424,12 @@ bool retry_read_later(struct staging *staging, struct err *err)
     for (uint32_t i = 0; ok && i < retry->from.range_count; i++) {
         ok = later_find_span(&reading, i, &spans[i], err);
     }
-    ok = ok && output_reader_new(staging->job->runtime.config, CLIENT_INPUT, &reader, err) &&
-         output_reader_read(reader, spans, retry->from.range_count, later_take, &reading,
-                            &reading.patience, err) &&
+    ok = ok && range_reader_new(staging->job->runtime.config, CLIENT_INPUT, &reader, err) &&
+         range_reader_read(reader, spans, retry->from.range_count, later_take, &reading,
+                           &reading.patience, err) &&
          later_flush(&reading, err);
     retry->later.is_due = !ok;
-    output_reader_free(reader);
+    range_reader_free(reader);
     records_deinit(&reading.records);
     free(spans);
     return ok || err_wrap(err, "looking for the events after the retried ones");

@@ -128,9 +128,9 @@ void trouble_find(const struct job *job, struct trouble *trouble)
         trouble_add(trouble, "consumers use the group '%s', which gets no offsets until they end",
                     job->runtime.config->group_id);
     }
-    if (job->taken > 0) {
+    if (job->members.taken > 0) {
         trouble_add(trouble, "consumers use the group '%s', and have %zu input partitions",
-                    job->runtime.config->group_id, job->taken);
+                    job->runtime.config->group_id, job->members.taken);
     }
     for (size_t i = 0; i < job->topics.left_out.count; i++) {
         const char *topic = job->topics.left_out.items[i];

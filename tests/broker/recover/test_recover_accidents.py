@@ -302,7 +302,7 @@ def test_retry_leaves_out_the_dead_letters_of_a_deleted_topic(new_day, how):
         Operator(day).recover()
     options = {"dead letters": ["--record", day.errors],
                "database away": ["--set", f"output.database={day.database.address}-gone"]}.get(how, [])
-    assert "1: left out, as their topic was created again" in do(day, "retry", *options).text, day.told()
+    assert "1: left out, as their topic was recreated" in do(day, "retry", *options).text, day.told()
     day.must_run()
     day.assert_each_once(but=[0, 11] if how == "restored ledger" else [0])
     assert "may replace a row" in day.tool("retry", "--record", f"{day.input}[0]:0", "--assume", "missing").complaint
