@@ -97,8 +97,9 @@ MUST_CHECK bool membership_rejoin(struct membership *membership, struct err *err
  * membership_rejoin. */
 MUST_CHECK bool membership_leave(struct membership *membership, struct err *err);
 
-/* This process can't work now, or ends for good. Leaves the group, so that others go on with the
- * partitions: all are lost. Accepting that, or the next step if there were none, joins again. */
+/* Leaves the group, so that other members get the partitions. Call it if this process can't work
+ * now, or ends for good. All its partitions then count as lost. The process joins again when the
+ * caller accepts that loss; if it had no partition, at the next membership_step. */
 void membership_step_aside(struct membership *membership);
 
 /* This process is in the group, with the partitions that it was given. */

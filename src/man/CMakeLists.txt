@@ -10,13 +10,13 @@ foreach(manual IN LISTS manuals)
   string(TOUPPER ${name} title)
   add_custom_command(
     OUTPUT ${page}
-    COMMAND awk -f ${CMAKE_CURRENT_SOURCE_DIR}/messages.awk ${CMAKE_CURRENT_SOURCE_DIR}/${manual}
-            > ${page}.in
+    COMMAND awk -f ${CMAKE_CURRENT_SOURCE_DIR}/sections.awk ${CMAKE_CURRENT_SOURCE_DIR}/${manual}
+            | awk -f ${CMAKE_CURRENT_SOURCE_DIR}/messages.awk > ${page}.in
     COMMAND sed -i -E -f ${CMAKE_CURRENT_SOURCE_DIR}/links.sed ${page}.in
     COMMAND ${LOWDOWN} -s -Tman --out-no-smarty --nroff-nolinks -m title=${title}
             -m section=${section} -m "source=Oncesink ${PROJECT_VERSION}" -o ${page} ${page}.in
     COMMAND sed -i -f ${CMAKE_CURRENT_SOURCE_DIR}/page.sed ${page}
-    DEPENDS ${manual} messages.awk links.sed page.sed VERBATIM)
+    DEPENDS ${manual} sections.awk messages.awk links.sed page.sed VERBATIM)
   list(APPEND manual_pages ${page})
   install(FILES ${page} DESTINATION share/man/man${section})
 endforeach()

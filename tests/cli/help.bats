@@ -58,7 +58,7 @@ wrong_lines() { grep -oP ': job.conf:\K\d+' <<<"$output" | xargs; }
 
 @test "--help begins with what the manual says the program does" {
     for program in oncesinkd oncesink-recover; do
-        purpose=$(grep -ohP "^$program - \K.*" "$root/src/man/$program.8.md")
+        purpose=$(grep -ohP "^$program\(8\): \K.*(?=\.$)" "$root/src/man/$program.8.md")
         $program --help | head -n 12 | tr '\n' ' ' | grep -i "$purpose.*Debezium"
     done
 }

@@ -78,10 +78,10 @@ setup() {
     [ "$checked" -ge 1 ]
 }
 
-@test "a manual begins with its name and what it is, for whatis and apropos" {
+@test "a manual begins with a title, and then its name and what it is, for whatis and apropos" {
     for page in "$man"/*.[1-9].md; do
         name=$(basename "$page" .md)
-        [[ $(head -n 3 "$page") == $'# NAME\n\n'"${name%.*} - "* ]] || { echo "$page"; return 1; }
+        [[ $(head -n 3 "$page") == '# '[A-Z][a-zA-Z]*$'\n\n'"${name%.*}(${name##*.}): "*. ]] || { echo "$page"; return 1; }
     done
 }
 
@@ -100,7 +100,7 @@ settings_in_help() {
 
 # A setting has a heading of its own, and the line below begins the entry. Another name may have one, too.
 settings_in_manual() {
-    awk '/^## [a-z]+(\.[a-z]+)+$/ { name = $0; getline; getline; gsub(/`/, "")
+    awk '/^### [a-z]+(\.[a-z]+)+$/ { name = substr($0, 2); getline; getline; gsub(/`/, "")
                                     if (!/^Another name of /) print name ": " $0 }' \
         "$conf" | sort
 }
@@ -113,7 +113,7 @@ settings_in_manual() {
 }
 
 @test "every other name of a setting is in oncesink.conf(5), or among the names from Spark" {
-    { cat "$conf"; items "COMING FROM SPARK"; } >described
+    { cat "$conf"; items "Coming from Spark"; } >described
     oncesinkd --help | sed -n 's/^    also: //p' >known
     [ "$(wc -l <known)" -ge 20 ]
     while read -r name; do
@@ -125,7 +125,7 @@ settings_in_manual() {
 names_in() { grep -o '`[^`]*`' <<<"$1" | tr -d '`'; }
 
 # The items of the section $1 of oncesink-rates(7), one a line.
-items() { awk -v heading="# $1" '$0 == heading { on = 1; next } /^# / { on = 0 } on && /^- /' "$rates"; }
+items() { awk -v heading="## $1" '$0 == heading { on = 1; next } /^## / { on = 0 } on && /^- /' "$rates"; }
 
 @test "every name from Spark is taken, and becomes the setting that the manual names" {
     oncesinkd --help >help
@@ -152,7 +152,7 @@ items() { awk -v heading="# $1" '$0 == heading { on = 1; next } /^# / { on = 0 }
             grep -q "^$target = .*# brought.conf:4" checked || { echo "$name isn't $target"; return 1; }
             names=$((names + 1))
         done
-    done < <(items "COMING FROM SPARK")
+    done < <(items "Coming from Spark")
     [ "$names" -ge 25 ]
 }
 
@@ -248,7 +248,7 @@ END
 # ── oncesink-monitoring(7) ──────────────────────────────────────────────────────────────────────
 
 @test "the rule file has the alerts of oncesink-monitoring(7)" {
-    awk '$0 == "# ALERTS" { on = 1 } on && /^```/ { if (++fences == 2) exit; next } fences' \
+    awk '$0 == "## Alerts" { on = 1 } on && /^```/ { if (++fences == 2) exit; next } fences' \
         "$man/oncesink-monitoring.7.md" | sed 's/  *#.*//' >manual
     [ "$(wc -l <manual)" -ge 13 ]
     sed -n 's/^ *expr: //p' "$root/tools/prometheus/alerts.yml" | diff manual -

@@ -394,27 +394,27 @@ END
 
 # The names in the first column of the tables between two headings of a manual, one a line.
 first_column() {
-    awk -v begin="# $2" -v end="# $3" '$0 == begin { on = 1 } $0 == end { on = 0 } on && /^\| `/' \
+    awk -v begin="## $2" -v end="## $3" '$0 == begin { on = 1 } $0 == end { on = 0 } on && /^\| `/' \
         "$root/src/man/$1.md" | cut -d'|' -f2 | grep -o '`[^`]*`' | tr -d '`'
 }
 
 @test "the manuals have every command and every option" {
     for command in $("$build/oncesink-recover" --help | sed -n '/^Commands:/,/^$/s/^  \([a-z-]*\) .*/\1/p'); do
-        grep -qx "## $command" "$root/src/man/oncesink-recover.8.md"
+        grep -qx "### $command" "$root/src/man/oncesink-recover.8.md"
         grep -q "^oncesink-recover $command " "$root/src/man/oncesink-recover.8.md"
         "$build/oncesink-recover" "$command" --help
     done | grep -oE '^ +(-., )? *--[a-z-]+' | grep -oE -- '--.*' | sort -u >there
     {
-        sed -n '/^# SYNOPSIS/,/^# DESCRIPTION/p' "$root/src/man/oncesink-recover.8.md"
-        first_column oncesink-recover.8 OPTIONS 'JSON OUTPUT'
+        sed -n '/^## Synopsis/,/^## Description/p' "$root/src/man/oncesink-recover.8.md"
+        first_column oncesink-recover.8 Options 'JSON output'
     } | grep -oE -- '--[a-z-]+' | sort -u | diff - there
     "$build/oncesinkd" --help | grep -oE '^ +(-., )? *--[a-z-]+' | grep -oE -- '--.*' |
         grep -v failpoints | sort >there
-    diff <(first_column oncesinkd.8 OPTIONS 'EXIT STATUS' | grep -oE -- '^--[a-z-]+' | sort) there
+    diff <(first_column oncesinkd.8 Options 'Exit status' | grep -oE -- '^--[a-z-]+' | sort) there
 }
 
 @test "the exit codes of the manual are those of --help" {
-    diff <(sed -n '/^# EXIT STATUS/,/^# SIGNALS/s/^| \([0-9]*\) .*/\1/p' "$root/src/man/oncesinkd.8.md") \
+    diff <(sed -n '/^## Exit status/,/^## Signals/s/^| \([0-9]*\) .*/\1/p' "$root/src/man/oncesinkd.8.md") \
         <("$build/oncesinkd" --help | sed -n '/^Exit codes:/,/^$/p' | grep -oE '\b[0-9]+ [a-z]+' | cut -d' ' -f1)
 }
 

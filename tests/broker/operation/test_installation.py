@@ -24,7 +24,7 @@ COUNT = 3000
 PASSWORD = "correct horse ${battery} # staple"
 INSTALL = "cmake --install build/release"
 SET_UP, = blocks(PAGE, "A build of your own")
-NEW_JOB, MOVE, STORE_PASSWORD, CHECK = blocks(PAGE, "RUNNING A JOB AS A SERVICE")
+NEW_JOB, MOVE, STORE_PASSWORD, CHECK = blocks(PAGE, "Running a job as a service")
 
 
 @pytest.fixture(scope="module")
@@ -149,7 +149,7 @@ def grant(secured, folder, *lines):
 @in_full_size
 def test_the_sample_runs_with_a_password_and_the_permissions_of_the_manual(at, machine, secured, tmp_path):
     at("password", user="orders", password=PASSWORD)
-    grant(secured, tmp_path, blocks("oncesink-security.7", "PERMISSIONS IN KAFKA")[0])
+    grant(secured, tmp_path, blocks("oncesink-security.7", "Permissions in Kafka")[0])
     edit(machine, broker_address(secured.at("SCRAM")), r"s/^#\(security\|ssl\|sasl\)/\1/")
     before, after = (SET_UP + NEW_JOB).split("systemctl enable")
     run(machine, before)
@@ -220,7 +220,7 @@ def test_a_stale_and_a_lost_ledger_are_mended_as_the_manual_tells(at, machine, s
     await_copied(machine, at, COUNT)
 
     recover = "oncesink-recover.8"
-    stop, mend = blocks("oncesink-troubleshooting.7", "WHEN A JOB HAS STOPPED WITH 77")
+    stop, mend = blocks("oncesink-troubleshooting.7", "When a job has stopped with 77")
     with_backup, without = blocks("oncesink-troubleshooting.7", "A lost or damaged ledger")
 
     def shell(*lines):

@@ -21,13 +21,13 @@ COUNT = 300
 PASSWORD = "correct horse ${battery}"
 TOPICS = {"orders": {"partitions": 3}, "orders-copy": {"partitions": 3}}
 
-_, START, RESTART = blocks(PAGE, "STARTING A JOB")
+_, START, RESTART = blocks(PAGE, "Starting a job")
 SECRET = START.splitlines()[0]
-TAKE_VOLUME, MEND, GIVE_BACK = blocks(PAGE, "WHEN A POD RESTARTS WITH 77")
+TAKE_VOLUME, MEND, GIVE_BACK = blocks(PAGE, "When a pod restarts with 77")
 BACK_UP, RESTORE = blocks(PAGE, "Backups")
-START_SHARED, TO_POSTGRES, STOP_SHARED = blocks(PAGE, "A SHARED JOB")
-START_FAILOVER, = blocks(PAGE, "A JOB WITH A STANDBY")
-FROM_SOURCE, START_REPAIR = blocks(PAGE, "REPAIRING A COPY OF A DATABASE")
+START_SHARED, TO_POSTGRES, STOP_SHARED = blocks(PAGE, "A shared job")
+START_FAILOVER, = blocks(PAGE, "A job with a standby")
+FROM_SOURCE, START_REPAIR = blocks(PAGE, "Repairing a copy of a database")
 
 
 @pytest.fixture(scope="module")
@@ -93,7 +93,7 @@ def test_all_pods_have_the_same_image_user_and_files():
         assert other["securityContext"] == first["securityContext"]
         for field in ("image", "workingDir", "securityContext", "volumeMounts"):
             assert other["containers"][0][field] == first["containers"][0][field]
-    assert f" -t {first['containers'][0]['image']} " in blocks(PAGE, "STARTING A JOB")[0]
+    assert f" -t {first['containers'][0]['image']} " in blocks(PAGE, "Starting a job")[0]
 
 
 def test_the_repair_pod_is_confined_like_the_job_has_no_ledger_and_never_deletes():
@@ -180,7 +180,7 @@ def test_a_shared_copy_is_recovered_after_77(at, node):
 
 
 def test_a_standby_keeps_the_table_through_a_lost_pod_an_update_and_77(at, node):
-    grants = blocks("oncesink-failover.7", "SETTING IT UP")[0].splitlines()[1:]
+    grants = blocks("oncesink-failover.7", "Setting it up")[0].splitlines()[1:]
     at("acls", user="orders", acls=[
         [line.split()[-2][2:].replace("-", "_"), line.split()[-1], right.replace("Configs", "_configs")]
         for line in grants for right in re.findall(r"--operation (\w+)", line)])

@@ -44,8 +44,8 @@ def await_pods(plane, field, *values):
 
 def test_the_job_hands_its_volume_to_the_recovery_pod_and_gets_it_back(plane):
     claim = "spec.volumes[*].persistentVolumeClaim.claimName"
-    _, start, restart = blocks(PAGE, "STARTING A JOB")
-    take_volume, mend, give_back = blocks(PAGE, "WHEN A POD RESTARTS WITH 77")
+    _, start, restart = blocks(PAGE, "Starting a job")
+    take_volume, mend, give_back = blocks(PAGE, "When a pod restarts with 77")
     back_up, restore = blocks(PAGE, "Backups")
     follow(plane, start)
     await_pods(plane, "metadata.name", "orders-0")
@@ -73,7 +73,7 @@ def test_the_job_hands_its_volume_to_the_recovery_pod_and_gets_it_back(plane):
 
 
 def test_the_shared_copy_gets_its_pods(plane):
-    start, _, stop = blocks(PAGE, "A SHARED JOB")
+    start, _, stop = blocks(PAGE, "A shared job")
     follow(plane, start)
     await_pods(plane, "metadata.labels.app", "orders", "orders", "orders")
     follow(plane, stop)
@@ -82,7 +82,7 @@ def test_the_shared_copy_gets_its_pods(plane):
 
 
 def test_the_job_with_a_standby_gets_its_pods_and_keeps_them_until_new_ones_are_ready(plane):
-    start, = blocks(PAGE, "A JOB WITH A STANDBY")
+    start, = blocks(PAGE, "A job with a standby")
     follow(plane, start)
     await_pods(plane, "metadata.labels.app", *["orders"] * 2)
     plane.kubectl("rollout", "restart", "deployment", "orders")
@@ -93,7 +93,7 @@ def test_the_job_with_a_standby_gets_its_pods_and_keeps_them_until_new_ones_are_
 
 
 def test_the_repair_gets_its_pod(plane):
-    _, start = blocks(PAGE, "REPAIRING A COPY OF A DATABASE")
+    _, start = blocks(PAGE, "Repairing a copy of a database")
     follow(plane, start)
     await_pods(plane, "metadata.labels.app", "orders-repair")
     plane.kubectl("delete", "-f", "repair.yaml")

@@ -61,7 +61,7 @@ def test_its_programs_are_hardened(package, tmp_path):
 def test_it_installs_upgrades_and_goes(package, new_job):
     job = new_job()
     job.feed(COUNT)
-    steps = "".join(blocks("oncesink-systemd.7", heading)[0] for heading in ("The Debian package", "RUNNING A JOB AS A SERVICE"))
+    steps = "".join(blocks("oncesink-systemd.7", heading)[0] for heading in ("The Debian package", "Running a job as a service"))
     with Machine() as machine:
         old_files = files_of_ours(machine)
         editor = machine.path("/usr/local/bin/editor")

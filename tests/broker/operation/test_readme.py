@@ -46,7 +46,7 @@ def await_true(machine, unit, condition, timeout_s=120):
 def machine():
     """With the package, and with Kafka's tools."""
     with Machine() as made:
-        made.run("set -e\n" + blocks("oncesink-install.7", "THE PACKAGE")[0], folder=CHECKOUT, timeout_s=300 * SLOWNESS)
+        made.run("set -e\n" + blocks("oncesink-install.7", "The package")[0], folder=CHECKOUT, timeout_s=300 * SLOWNESS)
         assert made.run("command -v oncesinkd").stdout.startswith("/usr/")
         for name, program in TOOLS.items():
             tool = made.path(f"/usr/local/bin/{name}")
@@ -221,7 +221,7 @@ def test_the_tutorial_shows_what_its_commands_print(payments, follow, topics):
     follow_the_new_limits(payments, follow)
     follow_the_outage_and_the_flood(payments, follow, topics)
     follow_the_backfill(payments, topics)
-    follow(*step("CLEANING UP"))
+    follow(*step("Cleaning up"))
 
 
 def test_one_line_puts_a_topic_into_sqlite(follow):
@@ -252,7 +252,7 @@ def test_the_job_with_sql_counts_every_sale(machine, follow, topics):
 
 
 def test_the_same_job_goes_on_as_a_service(machine, follow, copied, topics):
-    said = follow(blocks("oncesink-systemd.7", "RUNNING A JOB AS A SERVICE")[1])
+    said = follow(blocks("oncesink-systemd.7", "Running a job as a service")[1])
     assert "active (running)" in said, said
 
     topics("feed", topics={"orders": [0, 1, 2]}, count=RECORDS, seed=3)

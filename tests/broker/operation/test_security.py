@@ -642,7 +642,7 @@ def test_the_acls_of_the_manual_are_enough(at, new_job, mode):
     """Also for a recovery, which reads the outputs back."""
     job = new_job(settings={"delivery.mode": mode}, inputs={"orders": 2},
                   outputs={"orders-copy": 2}, route="{topic}-copy")
-    always, transactional = blocks("oncesink-security.7", "PERMISSIONS IN KAFKA")
+    always, transactional = blocks("oncesink-security.7", "Permissions in Kafka")
     granted = manuals_rights(job, [always] if mode == "idempotent" else [always, transactional])
     assert {right[0] for right in granted} == (
         {"topic", "group"} if mode == "idempotent"

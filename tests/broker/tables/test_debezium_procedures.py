@@ -40,7 +40,7 @@ class Shop:
         self.capture = new_capture(source, settings={**guide_connector(name, source), "slot.name": name})
         self.reader, = guide_reader(name, source).values()
         source.run(f"ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO {name}_reader")
-        dump, = blocks(GUIDE, "TABLES OF YOUR OWN")
+        dump, = blocks(GUIDE, "Tables of your own")
         self.shell(dump.replace("sudo -u postgres ", "").replace(" shop ", f" {self.reader} "))
         job.settings.update(guide_settings("Migrations", "oncesink-drift.7"))
         job.settings["output.database"] = self.localized(guide_settings("Foreign keys and triggers")["output.database"])

@@ -253,7 +253,7 @@ def test_the_tables_equal_those_of_a_sink_that_never_stopped(capture, postgres, 
             takeover.await_changes()
             takeover.start_job("database-after-commit:kill")    # the rows are ahead of the settled offsets
             assert takeover.job.wait(WAIT_S_MAX) == -signal.SIGKILL
-            takeover.shell(*takeover.steps("THE WAY BACK"))
+            takeover.shell(*takeover.steps("The way back"))
             takeover.await_changes()
         takeover.await_group(f"connect-{name}")
         takeover.assert_equals_twin()

@@ -215,7 +215,7 @@ def test_the_guide_leads_from_the_grants_to_the_cut_over(new_shop):
     shop.job.start()
     shop.compare(code=0)
 
-    _, compare, sequences, _, constraints, _ = shop.blocks("The move")
+    _, compare, sequences, _, constraints, _ = shop.blocks("Cut-over")
     assert compare == shop.blocks("4. Compare")[0]
     shop.shell(sequences, code=3)
     shop.in_copy(shop.blocks("Tables that the job has created")[0])
@@ -271,7 +271,7 @@ def test_a_django_project_moves_by_the_guide(name, mysql_in_winter, postgres, co
     with contextlib.closing(Shop(name, mysql_in_winter, postgres, connect, tmp_path, install)) as shop:
         schema, drop, empty, retype = shop.blocks("The definitions")
         to_source_type, to_own_type = retype.replace(".orders", ".store_order").splitlines()
-        repair, compare, sequences, restore, _, forget_source = shop.blocks("The move")
+        repair, compare, sequences, restore, _, forget_source = shop.blocks("Cut-over")
         del shop.job.settings[re.search(r"1\. Remove `(\S+)` from `shop.conf`", text(GUIDE))[1]]
         shop.psql(schema)
         django(shop, "copy", 1, "install")
@@ -343,7 +343,7 @@ def test_the_guide_drops_and_restores_each_kind_of_constraint(shop):
     in_other_schema(drop + drop)
     in_other_schema("""INSERT INTO "Parent" VALUES (1, 1, 'a', '[1,2]'), (2, 1, 'a', '[1,2]'); INSERT INTO child VALUES (1, 7);
                        INSERT INTO keyless VALUES (1, 7) ON CONFLICT (code) DO NOTHING""")
-    in_other_schema(empty + shop.blocks("The move")[3])
+    in_other_schema(empty + shop.blocks("Cut-over")[3])
     assert dump() == before
 
 

@@ -173,7 +173,7 @@ def test_a_mirror_that_is_turned_round_is_refused_and_the_manual_leads_back(new_
     assert back.service.run("--until-end") == 77 and "FAILBACK" in back.service.log(), back.service.log_tail()
     assert keys(paris) == b"ab"
 
-    recipe, again = blocks("oncesink-mirror.7", "FAILBACK WITHOUT A PREFIX")
+    recipe, again = blocks("oncesink-mirror.7", "Failback without a prefix")
     when = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(failover_s))
     for line in (again + recipe).replace("$FAILOVER", when).splitlines():
         program, *words, file = shlex.split(line)
