@@ -17,16 +17,28 @@ async function loadMessages() {
     .sort((a, b) => b.text.length - a.text.length);
 }
 
-const input = document.querySelector(".md-search__input");
 const list = document.createElement("div");
 let messages;
 
-document.querySelector(".md-search-result__meta").after(list);
-input.addEventListener("input", async () => {
+async function showMessages(line) {
   messages ??= loadMessages();
-  const found = (await messages).filter((message) => contains(input.value, message.text));
+  const found = (await messages).filter((message) => contains(line, message.text));
   list.innerHTML = [...new Set(found.map((message) => message.section))].map((section) => `
     <a class="md-search-result__link" href="${new URL(section.location, __md_scope)}">
       <article class="md-search-result__article md-typeset"><h2>${section.title}</h2>${section.text}</article>
     </a>`).join("");
-});
+}
+
+// The theme sends each query to a worker. That would read "--append" as "without append", and
+// "error:" as the name of a field.
+const QUERY = 2;
+const post = Worker.prototype.postMessage;
+
+Worker.prototype.postMessage = function (message) {
+  if (message.type === QUERY) {
+    showMessages(message.data);
+    message = { ...message, data: message.data.replace(/(^|\s)[-+]+|[:^~*]/g, " ").trim() };
+  }
+  post.call(this, message);
+};
+document.querySelector(".md-search-result__meta").after(list);

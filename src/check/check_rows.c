@@ -192,7 +192,10 @@ static bool reading_plan_later(struct reading *reading, const struct check *chec
               (group_members_ask_use(check->admin[SIDE_INPUTS], config->start_group, true,
                                      &check->patience, &use, err) &&
                reading_ask_group(reading, check, config->group_id, own, err));
-    bool is_at_rest = use == GROUP_USE_EMPTY;
+    bool is_at_rest = ok && use == GROUP_USE_EMPTY;
+
+    /* A rehearsal needs no ACL for the job's own group. Without one, the job may have begun. */
+    ok = ok || err->cause == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED;
 
     /* A job that has begun writes the later records itself. */
     for (size_t i = 0; i < reading->batch.range_count; i++) {
@@ -207,15 +210,21 @@ static bool reading_plan_later(struct reading *reading, const struct check *chec
 /* ---- records ---- */
 
 /* The job can't read beyond an open transaction, though the old sink may have. */
-static bool reading_keep_to_stable(struct reading *reading, const struct check *check,
-                                   struct err *err)
+static bool reading_keep_to_stable(struct reading *reading, struct check *check, struct err *err)
 {
     bool ok = reading_list(reading, check, OFFSET_LAST_STABLE, err);
 
     for (size_t i = 0; ok && i < reading->batch.range_count; i++) {
         struct range *range = &reading->batch.ranges[i];
+        const struct listed_offset *stable = &reading->listed[i];
 
-        range->until = clamp(reading->listed[i].offset, range->from, range->until);
+        if (stable->offset < range->until) {
+            check_say(check, "input", stable->topic,
+                      "not checked from offset %" PRId64 " of partition %" PRId32
+                      " on: a transaction is still open there",
+                      stable->offset, stable->partition);
+            range->until = clamp(stable->offset, range->from, range->until);
+        }
     }
     return ok;
 }

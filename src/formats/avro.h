@@ -52,7 +52,7 @@ struct avro;
 struct avro *avro_new(const struct schema_file *files, size_t count, struct err *err);
 void avro_free(struct avro *avro);
 
-/* Fills a zero type with what the schema says about the JSON. It borrows nothing. */
+/* Fills a zero type with what the schema says about the JSON. It borrows only its unions. */
 void avro_fields(const struct avro *avro, struct field_type *type);
 
 /* How many branches the schema has. One that is no union has one. */
@@ -66,6 +66,9 @@ const char *avro_branch_name(const struct avro *avro, size_t branch);
 
 /* As avro_fields, for the datums of one branch. */
 void avro_branch_fields(const struct avro *avro, size_t branch, struct field_type *type);
+
+/* The same for a branch of a field's `avro_union`. False: the union has fewer branches. */
+bool avro_union_fields(const struct avro_type *choice, size_t branch, struct field_type *type);
 
 /* Calls `found` for each union inside the datum with two branches whose JSON can be equal. Two
  * numbers don't count, since equal JSON is the same value then. */

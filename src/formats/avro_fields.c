@@ -68,18 +68,6 @@ static const struct avro_type *avro_only_branch(const struct avro_type *choice, 
     return only;
 }
 
-/* A type may have itself inside, so the search ends after `*steps` types. */
-static bool avro_has_bytes(const struct avro_type *type, size_t *steps)
-{
-    bool has = KINDS[type->kind] == FIELD_BYTES;
-
-    for (uint32_t i = 0; !has && type->kind != AVRO_ENUM && i<type->count && * steps> 0; i++) {
-        --*steps;
-        has = avro_has_bytes(type->parts[i].type, steps);
-    }
-    return has;
-}
-
 static void avro_describe(struct field_build *build, struct field_type *type,
                           const struct field_source *source)
 {
@@ -90,7 +78,7 @@ static void avro_describe(struct field_build *build, struct field_type *type,
         from = avro_only_branch(from, &has_null);
     }
     if (from == NULL) {
-        type->has_bytes = avro_has_bytes(source->part, &(size_t){AVRO_DEPTH_MAX});
+        type->avro_union = source->part;
         return;
     }
     if (from->kind == AVRO_RECORD || from->kind == AVRO_ARRAY || from->kind == AVRO_MAP) {
@@ -179,6 +167,16 @@ void avro_branch_fields(const struct avro *avro, size_t branch, struct field_typ
 {
     field_build(
         type, (struct field_source){.describe = avro_describe, .part = avro_branch(avro, branch)});
+}
+
+bool avro_union_fields(const struct avro_type *choice, size_t branch, struct field_type *type)
+{
+    if (branch >= choice->count) {
+        return false;
+    }
+    field_build(
+        type, (struct field_source){.describe = avro_describe, .part = choice->parts[branch].type});
+    return true;
 }
 
 static bool avro_have_same_fields(const struct avro_type *a, const struct avro_type *b)

@@ -18,6 +18,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+struct avro_type;
 struct yyjson_doc;
 struct yyjson_val;
 
@@ -63,14 +64,14 @@ struct field_type {
     /* Of a decimal, its scale. Of a time, its unit: 3 for ms, 6 for µs, 9 for ns. Of bits, how
      * many there are; 0 = that varies. */
     int digits;
-    int precision;              /* of a decimal; 0 = unknown */
-    bool is_required;           /* never null */
-    bool has_default;           /* of a struct's member: one that isn't null */
-    bool is_masked;             /* Debezium masks, hashes or truncates its values */
-    bool shows_masks;           /* of a struct: its format would tell `is_masked` of a member */
-    bool has_unusable_scale;    /* a decimal that has kept its base kind for that reason */
-    bool has_bytes;             /* of a union, which is FIELD_ANY: a branch is bytes, or has some */
-    bool was_number;            /* a time that Avro has as a number, and its decoder as a text */
+    int precision;           /* of a decimal; 0 = unknown */
+    bool is_required;        /* never null */
+    bool has_default;        /* of a struct's member: one that isn't null */
+    bool is_masked;          /* Debezium masks, hashes or truncates its values */
+    bool shows_masks;        /* of a struct: its format would tell `is_masked` of a member */
+    bool has_unusable_scale; /* a decimal that has kept its base kind for that reason */
+    bool is_unchecked; /* JSON Schema's number or time: the record may have any digits or text */
+    bool was_number;   /* a time that Avro has as a number, and its decoder as a text */
     const char *extension_type; /* the type of PostGIS or pgvector that it stands for; static */
     char *labels;               /* of Debezium's Enum, with commas between; else NULL */
     /* Of a whole record: it is Debezium's change event as Protobuf. There a time is a plain
@@ -79,6 +80,8 @@ struct field_type {
     /* Of a whole record that is a union, and so FIELD_ANY: the type of this record's branch; else
      * NULL. Borrowed. Releases up to 0.7 didn't know it, so only new tables use it. */
     const struct field_type *branch;
+    /* Of a union of Avro, and so FIELD_ANY: for avro_union_fields; else NULL. Borrowed. */
+    const struct avro_type *avro_union;
     char *name; /* of a struct's member; else NULL */
     /* The default of `has_default`, if the schema is JsonConverter's; else NULL. */
     struct yyjson_doc *default_value;

@@ -211,6 +211,7 @@ static void json_describe_scalar(struct field_type *type, yyjson_val *part, yyjs
             (SCALARS[i].format == NULL || yyjson_equals_str(format, SCALARS[i].format))) {
             type->kind = SCALARS[i].kind;
             type->digits = SCALARS[i].digits;
+            type->is_unchecked = SCALARS[i].format != NULL || type->kind == FIELD_FLOAT64;
             return;
         }
     }

@@ -262,6 +262,56 @@ bool cell_fit_is_for_other_type(const struct column *column, struct field field)
            !text_suits(column, yyjson_get_str(field.json));
 }
 
+/* ---- values that their schema hasn't checked ---- */
+
+/* RFC 3339, without a leap second, and with at most microseconds. */
+static bool text_is_instant(const char *text)
+{
+    enum { FRACTION_SIZE_MAX = 7 };
+    const char *zone = text + strlen("2026-12-24T13:45:00");
+    size_t fraction;
+
+    if (fnmatch("[0-9][0-9][0-9][0-9]-[01][0-9]-[0-3][0-9][Tt ][0-2][0-9]:[0-5][0-9]:[0-5][0-9]?*",
+                text, 0) != 0) {
+        return false;
+    }
+    fraction = strspn(zone, ".0123456789");
+    if (fraction > FRACTION_SIZE_MAX &&
+        strspn(zone + FRACTION_SIZE_MAX, "0") < fraction - FRACTION_SIZE_MAX) {
+        return false;
+    }
+    return zone[fraction] != '\0' && strchr("Zz+-", zone[fraction]) != NULL;
+}
+
+enum cell_fit cell_fit_unchecked(const struct column *column, struct field field)
+{
+    yyjson_arr_iter items = yyjson_arr_iter_with(column->is_list ? field.json : NULL);
+    const char *text = yyjson_get_str(field.json);
+    enum cell_fit fit = FIT_EXACT;
+
+    for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
+        const enum cell_fit its = cell_fit_unchecked(
+            column, (struct field){.json = item, .type = field_type_item(field.type)});
+
+        fit = its < fit ? its : fit;
+    }
+    if (field.type == NULL || !field.type->is_unchecked) {
+        return fit;
+    }
+    if (column->kind == COLUMN_REAL && yyjson_is_raw(field.json)) {
+        return fit_double((struct bytes){.at = yyjson_get_raw(field.json),
+                                         .size = (int64_t)yyjson_get_len(field.json)});
+    }
+    if (text == NULL || (column->kind != COLUMN_DATE && column->kind != COLUMN_INSTANT)) {
+        return fit;
+    }
+    if (!text_suits(column, text)) {
+        return FIT_NONE;
+    }
+    return fit_exact_if(column->kind == COLUMN_DATE ? strlen(text) == strlen("2026-12-24")
+                                                    : text_is_instant(text));
+}
+
 /* ---- the two databases; `kind` is from the field's schema ---- */
 
 static enum cell_fit fit_postgres(const struct cell *cell, const struct column *column,

@@ -18,6 +18,10 @@ enum cell_fit {
 enum cell_fit cell_fit(const struct cell *cell, const struct dialect *dialect,
                        const struct column *column, struct field field);
 
+/* For PostgreSQL, beside cell_fit. JSON Schema names a value's type, but a record may have more
+ * digits than a double, or any text for a time. */
+enum cell_fit cell_fit_unchecked(const struct column *column, struct field field);
+
 /* True: the bytes are UTF-8, without U+0000. */
 bool cell_fit_is_text(struct bytes bytes);
 

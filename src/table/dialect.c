@@ -199,7 +199,7 @@ static char *postgres_retype(const struct table_def *def, const struct column *c
 }
 
 /* SQLite can only replace a column, and the new one has no constraints. Only a STRICT table refuses
- * other types. A view that uses the column makes the third step fail: hence the savepoint. */
+ * other types. */
 static char *sqlite_retype(const struct table_def *def, const struct column *column,
                            const char *type)
 {
@@ -219,11 +219,10 @@ static char *sqlite_retype(const struct table_def *def, const struct column *col
     value = strcasecmp(type, "text") == 0
                 ? mem_print("iif(typeof(%s) = 'real', quote(%s), %s)", name, name, name)
                 : mem_text(name);
-    statement = mem_print(
-        "SAVEPOINT retype; ALTER TABLE %s ADD COLUMN oncesink_new %s; UPDATE %s SET oncesink_new = "
-        "%s; "
-        "ALTER TABLE %s DROP COLUMN %s; ALTER TABLE %s RENAME oncesink_new TO %s; RELEASE retype",
-        table, type, table, value, table, name, table, name);
+    statement =
+        mem_print("ALTER TABLE %s ADD COLUMN oncesink_new %s; UPDATE %s SET oncesink_new = %s; "
+                  "ALTER TABLE %s DROP COLUMN %s; ALTER TABLE %s RENAME oncesink_new TO %s",
+                  table, type, table, value, table, name, table, name);
     free(value);
     return statement;
 }

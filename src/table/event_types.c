@@ -2,6 +2,7 @@
 
 #include "base/hash.h"
 #include "base/strbuf.h"
+#include "formats/avro.h"
 #include "table/ddl.h"
 
 #include <inttypes.h>
@@ -10,6 +11,9 @@ enum {
     SEEN_MAX = 20000, /* later fields aren't remembered */
     SEEN_A_NAME = 0,  /* stands in `seen` beside the hash of the first type's name */
     HASH_DIGITS = 16,
+    IS_BYTES = 1,         /* the lowest bit of a field's hash; without it, the field is a string */
+    UNIONS_DEPTH_MAX = 3, /* a union may have itself inside */
+    BRANCHES_MAX = 500,   /* of one field, with those of the unions inside */
 };
 
 /* ---- in the ledger ---- */
@@ -88,39 +92,75 @@ static void event_types_check_name(struct event_types *types, const struct table
 
 /* ---- strings and bytes ---- */
 
-/* `path` is the hash of the names that lead to `type`. True: a string in it was bytes before, or
- * the reverse. */
-static bool event_types_note_field(struct event_types *types, const struct field_type *type,
-                                   uint64_t path)
-{
-    const bool is_bytes = type->kind == FIELD_BYTES || type->has_bytes;
-    bool has_both = false;
+struct field_walk {
+    struct hash_set strings; /* a hash for each string and each bytes value inside the field */
+    size_t branches;         /* that were looked into */
+};
 
+/* `path` is the hash of the names that lead to `type`. A union's branch has no name in JSON. Nor
+ * has a list's item, and in Protobuf a value may become a list of values. */
+static void field_walk_add(struct field_walk *walk, const struct field_type *type, uint64_t path,
+                           int unions_depth)
+{
+    struct field_type branch = {0};
+
+    if ((type->kind == FIELD_TEXT || type->kind == FIELD_BYTES) && walk->strings.count < SEEN_MAX) {
+        hash_set_add(&walk->strings, path << 1 | (type->kind == FIELD_BYTES ? IS_BYTES : 0));
+    }
     for (size_t i = 0; i < type->count; i++) {
         const char *name = type->members[i].name;
 
-        /* In Protobuf, a value may become a list of values. So an item has its list's path. */
-        has_both |= event_types_note_field(types, &type->members[i],
-                                           name == NULL ? path : hash_name(path, name));
+        field_walk_add(walk, &type->members[i], name == NULL ? path : hash_name(path, name),
+                       unions_depth);
     }
-    if (!is_bytes && type->kind != FIELD_TEXT && type->kind != FIELD_ANY) {
-        return has_both;
+    if (type->avro_union == NULL || unions_depth == UNIONS_DEPTH_MAX) {
+        return;
     }
-    if (types->seen.count < SEEN_MAX &&
-        hash_set_add(&types->seen, hash_name(path, is_bytes ? "bytes" : "string"))) {
-        types->has_changed = true;
-        return hash_set_has(&types->seen, hash_name(path, is_bytes ? "string" : "bytes"));
+    for (size_t i = 0;
+         walk->branches < BRANCHES_MAX && avro_union_fields(type->avro_union, i, &branch); i++) {
+        walk->branches++;
+        field_walk_add(walk, &branch, path, unions_depth + 1);
+        field_type_deinit(&branch);
     }
-    return false;
+}
+
+/* True: a string in the field was bytes in an earlier version, or the reverse. */
+static bool event_types_note_field(struct event_types *types, const struct field_type *field,
+                                   uint64_t path)
+{
+    struct field_walk walk = {0};
+    bool has_both = false;
+
+    field_walk_add(&walk, field, path, 0);
+    for (size_t i = 0; i < walk.strings.count; i++) {
+        const uint64_t hash = walk.strings.items[i];
+
+        has_both |=
+            !hash_set_has(&types->seen, hash) && hash_set_has(&types->seen, hash ^ IS_BYTES);
+    }
+    for (size_t i = 0; i < walk.strings.count && types->seen.count < SEEN_MAX; i++) {
+        types->has_changed |= hash_set_add(&types->seen, walk.strings.items[i]);
+    }
+    hash_set_deinit(&walk.strings);
+    return has_both;
 }
 
 static void event_types_check_field(struct event_types *types, const struct table_def *def,
-                                    const struct change *change, const struct field_type *field)
+                                    const struct change *change, const struct field_type *field,
+                                    bool has_raw)
 {
+    static const struct field_type STRING = {.kind = FIELD_TEXT};
     const char *name = field->name == NULL ? "value" : field->name;
     const uint64_t path = hash_name(hash_name(BYTES_FNV_FIRST, change->schema_name), name);
+    const bool is_scalar = field->kind == FIELD_TEXT || field->kind == FIELD_BYTES;
 
-    if (event_types_note_field(types, field, path)) {
+    /* Such a field's own column shows its bytes, as it shows a string. kafka_raw has it as JSON. */
+    bool has_both = event_types_note_field(types, is_scalar ? &STRING : field, path);
+
+    if (is_scalar && has_raw) {
+        has_both |= event_types_note_field(types, field, hash_name(path, "kafka_raw"));
+    }
+    if (has_both) {
         warning_say(WARN_STRING_OR_BYTES, hash_join(def->subject, warning_subject(name)),
                     "%s: the field %.100s of %.200s has bytes in one version of its schema, and a "
                     "string in another. Inside JSON, bytes are a string in base64, so the rows "
@@ -130,7 +170,6 @@ static void event_types_check_field(struct event_types *types, const struct tabl
     }
 }
 
-/* A column of its own has a field's bytes, whichever type it has. kafka_raw has it as JSON. */
 static void event_types_check_fields(struct event_types *types, const struct table_def *def,
                                      const struct change *change, bool has_raw)
 {
@@ -141,15 +180,11 @@ static void event_types_check_fields(struct event_types *types, const struct tab
         return;
     }
     if (type->kind != FIELD_STRUCT) {
-        event_types_check_field(types, def, change, type);
+        event_types_check_field(types, def, change, type, has_raw);
         return;
     }
     for (size_t i = 0; i < type->count; i++) {
-        const struct field_type *field = &type->members[i];
-
-        if (has_raw || (field->kind != FIELD_TEXT && field->kind != FIELD_BYTES)) {
-            event_types_check_field(types, def, change, field);
-        }
+        event_types_check_field(types, def, change, &type->members[i], has_raw);
     }
 }
 

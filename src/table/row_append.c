@@ -128,6 +128,13 @@ static enum cell_fit appending_fill_cell(struct appending *appending, struct cel
     fit = array_refuses(rules->def, column, cell, field.type)
               ? FIT_NONE
               : cell_fit(cell, rules->def->dialect, column, field);
+    /* With an exclusion the record would be a bad one, where release 0.7 has made a row. */
+    if (!rules->def->dialect->is_ledger &&
+        (compat_names_events(rules->def) || !appending->may_exclude)) {
+        const enum cell_fit unchecked = cell_fit_unchecked(column, field);
+
+        fit = unchecked < fit ? unchecked : fit;
+    }
     if (fit != FIT_NONE && !rules->def->dialect->is_ledger) {
         int64_t size = cell->text.size + CELL_OVERHEAD_BYTES;
 

@@ -181,9 +181,8 @@ static void warn_of_loss(struct proto_loss loss)
 
     warning_say(
         WARN_UNKNOWN_FIELD, warning_subject(name) + loss.number % WARNINGS_MAX,
-        "a record has %s field number %u, which the job's schema of %s lacks. Tables and "
-        "SQL don't get the whole value. To keep it from now on, give the job the producer's "
-        "schema",
+        "a record has %s field number %u, which the job's schema of %s lacks. Tables and SQL "
+        "may not get the whole value. If the producer has a newer schema, give it to the job",
         WHAT[loss.kind], (unsigned)loss.number, name);
 }
 

@@ -449,6 +449,15 @@ def test_the_check_warns_of_acls_that_only_some_rows_need(at, new_job, name, tmp
         assert re.search(f" [?] .* --operation {operation} --topic {topic}", job.service.log()), job.service.log()
 
 
+def test_a_rehearsal_needs_no_acl_for_the_jobs_own_group(at, new_job, name, database):
+    job = new_job(settings={"output.table": "t", "output.database": database.address, "input.start": f"group:sink-{name}"})
+    database.run("CREATE TABLE t (kafka_partition int, kafka_offset bigint); INSERT INTO t VALUES (0, 0)")
+    at("feed", topics={f"{name}-in": [0]}, count=1, style="json")
+    at("alter_group", group=f"sink-{name}", offsets={f"{name}-in": {0: 1}})
+    at("acls", user=name, acls=[["topic", f"{name}-in", "all"], ["group", f"sink-{name}", "describe"]])
+    assert job.service.run("--check=rows") == 0, job.service.log()
+
+
 def test_the_check_says_that_it_leaves_the_transactional_id_alone(at, new_job):
     job = new_job(settings=TRANSACTIONAL)
     at("acls", user=job.name, acls=[right for right in rights(job) if right[0] != "transactional_id"])

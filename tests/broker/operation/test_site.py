@@ -59,10 +59,11 @@ class Browser:
             if message.get("method") == "Network.requestWillBeSent":
                 self.requested.append(message["params"]["request"]["url"])
             if "id" in message:
-                return message["result"]
+                return message.get("result", {})
 
     def value(self, expression):
-        return self.ask("Runtime.evaluate", expression=expression)["result"].get("value")
+        """None also while another page loads."""
+        return self.ask("Runtime.evaluate", expression=expression).get("result", {}).get("value")
 
     def open(self, url):
         self.ask("Page.navigate", url=url)
@@ -85,7 +86,7 @@ def browser(tmp_path):
 
 @pytest.mark.parametrize("message, fix", [
     ("the ledger is stale", "reconcile"),
-    ("warning: orders doesn't tell the types of its events, and 'orders' has several", "Run the printed statement"),
+    ("2027-01-01T03:01:13.730Z warning: orders doesn't tell the types of its events, and 'orders' has several", "Run the printed statement"),
     ("a record has the field number 11, which the job's schema of shop.Ride lacks", "Update the file")])
 def test_a_search_for_a_message_finds_its_fix(address, browser, message, fix):
     browser.open(f"{address}/src/man/oncesink-tables.7/")
@@ -103,14 +104,15 @@ def test_each_message_is_found_inside_a_line_of_the_log(address, browser):
     browser.open(address)
     for message in rows:
         line = f"warning: orders: {message.replace('...', 'shop')}, so the job goes on"
-        browser.value(f"input.value = {json.dumps(line)}; input.dispatchEvent(new Event('input'))")
+        browser.value(f"showMessages({json.dumps(line)})")
         wait_until(lambda: message in browser.value(f"[...{MESSAGES}].map(each => each.textContent).join()"))
 
 
-def test_a_search_for_words_finds_their_section(address, browser):
+@pytest.mark.parametrize("words, section", [("soft deletes", "#soft-deletes"), ("hint: --end-time", "#stopping-at-a-time")])
+def test_a_search_for_words_finds_their_section(address, browser, words, section):
     browser.open(address)
-    browser.search("soft deletes")
-    wait_until(lambda: browser.value("document.querySelector('.md-search-result__list a[href*=\"#\"]')?.hash") == "#soft-deletes")
+    browser.search(words)
+    wait_until(lambda: browser.value(f"document.querySelector('.md-search-result__list a[href$=\"{section}\"]') !== null"))
 
 
 def test_each_manual_has_its_title_in_the_sidebar_and_the_blocks_of_its_man_page(site):

@@ -13,6 +13,7 @@ import pytest
 
 from events import TEXT, Table
 from full import SOAK
+import manual
 from manual import blocks
 from registry import Registry
 from seed import new_seed
@@ -79,7 +80,7 @@ def having(words, warnings):
 
 
 def statements(warnings):
-    return re.findall(r"run: ((?:SAVEPOINT|ALTER TABLE) .*)", "\n".join(warnings))
+    return re.findall(r"run: (ALTER TABLE .*)", "\n".join(warnings))
 
 
 # ── schemas: both formats are described in Avro's notation ──────────────────────────────────────
@@ -179,7 +180,7 @@ AVRO_LIVES = [
     ["boolean", ["null", "boolean"]], [MONEY], [ENUM], [array("int"), array("long"), array("double")], [array("string"), array("bytes")],
     [box("int"), box("double")], [box("string"), box("bytes")], ["int", ["null", "int"], ["null", "long", "string"]],
     ["string", ["string", array("string"), box("int")]], [["long", "double", "string"]], [["boolean", "long"]],
-    [["long", "string"], ["long", "bytes"]], [["long", box("bytes")], ["long", box("string")]],
+    ["string", ["long", "bytes"]], [box("string"), ["long", box("bytes")]], [["long", "string"], ["long", "bytes"]], [["long", box("bytes")], ["long", box("string")]],
     [[box("int"), record("@Other", b="int"), array("int")]]]
 ALIKE_LIVES = [[[box("int", "Paid"), box("int", "Cancelled")]], ["string", ["string", "bytes"]], [["null", "string", ENUM]],
                [[box("int"), {"type": "map", "values": "int"}]]]
@@ -498,7 +499,7 @@ def test_the_printed_statement_and_the_manual_fill_a_column_again(line):
 
 
 @only_sqlite
-def test_the_printed_statement_does_nothing_if_a_view_stops_it(line):
+def test_the_manual_has_the_way_out_if_a_view_stops_the_printed_statement(line):
     for kind, price in ("int", 7), ("double", 1.5):
         line.write(avro(record("shop.Sale", price=kind)), {"price": price})
         said = line.append()
@@ -506,7 +507,8 @@ def test_the_printed_statement_does_nothing_if_a_view_stops_it(line):
     line.execute("CREATE VIEW prices AS SELECT price FROM t")
     with pytest.raises(sqlite3.OperationalError, match="error in view"):
         line.execute(statement)
-    line.execute(f"DROP VIEW prices; {statement}")
+    undo, = re.findall("`(ALTER TABLE t DROP COLUMN .*?)`", manual.text("oncesink-tables.7"))
+    line.execute(f"DROP VIEW prices; {undo}; {statement}")
     assert line.column("price") == [7, None] and "oncesink_new" not in line.rows()[0]
 
 
@@ -516,6 +518,17 @@ def test_a_string_that_becomes_bytes_inside_json_is_told_once(line):
         line.write(avro(record("shop.Sale", note=kind, box=record("Box", a=kind))), {"note": value, "box": {"a": value}})
         said = line.append()
         assert len(said) == len(having("offset 1", having("the field box of shop.Sale has bytes in one version", said))) == count
+
+
+def test_a_union_is_judged_by_the_fields_in_its_branches(line):
+    def card(kind):
+        return record("Card", s=kind, h="bytes")
+
+    cash, token = record("Cash", c="long"), record("Token", t="bytes")
+    for branches, count in ([cash, "long"], 0), ([cash, token], 0), ([cash, card("string")], 0), ([cash, card("bytes")], 1):
+        line.write(avro(record("shop.Sale", pay=branches)), {"pay": branch("shop.Cash", {"c": 1})})
+        said = line.append()
+        assert len(said) == len(having("the field pay of shop.Sale has bytes in one version", said)) == count
 
 
 @pytest.mark.parametrize("first, value, later", [
@@ -528,6 +541,23 @@ def test_values_stay_apart_in_a_column_for_another_type(line, first, value, late
         line.write(avro(record("shop.Sale", f=kind)), {"f": given})
     line.append("-Xbatch.max.records=1")
     assert len({repr(row) for row in line.rows("f, kafka_raw")}) == 1 + len(later)
+
+
+@pytest.mark.parametrize("kind, exact, others", [
+    ({"type": "number"}, 2**53, [2**53 + 1, 10**30 + 1]),
+    ({"type": "array", "items": {"type": "number"}}, [0.1, 2**53], [[0.1, 2**53 + 1]]),
+    ({"type": "string", "format": "date-time"}, "2017-01-01T00:00:00.123456000+01:00",
+     ["now", "2016-12-31T23:59:60Z", "2017-01-01T00:00:00", "2017-01-01", "2017-01-01T00:00:00.0000001Z"]),
+    ({"type": "string", "format": "date"}, "2017-01-01", ["today", "2017-01-01T10:00:00Z"])], ids=["number", "numbers", "time", "day"])
+@pytest.mark.parametrize("line", ["postgres"], indirect=True)
+def test_a_value_that_json_schema_has_not_checked_is_kept(line, kind, exact, others):
+    schema = {"kind": "json", "schema": {"title": "Sale", "type": "object", "properties": {"f": kind}}}
+    line.write(schema, {"f": exact})
+    assert line.append() == []
+    line.write(schema, *({"f": value} for value in others))
+    assert having("kafka_raw has the whole value", line.append())
+    assert line.column("convert_from(kafka_raw, 'UTF8')::jsonb -> 'f'") == [None, *json.loads(json.dumps(others), parse_float=Decimal)]
+    assert line.column("f")[1] is None or others[0] not in ("now", "today")
 
 
 MILLIS, DAY = {"type": "long", "logicalType": "timestamp-millis"}, {"type": "int", "logicalType": "date"}
