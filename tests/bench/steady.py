@@ -14,6 +14,9 @@ job that fetches all the time some CPU time: compare that with --direct. The job
 it has caught up. Then CPU time, requests and latency count for --seconds. Latency is as in far_brokers.py; a table of
 the ledger has none. With --before, each of our jobs also runs with that build, by turns.
 
+A new broker compiles its code for minutes, and takes the processors from the job meanwhile. With an interval of 0,
+that decides the latency: use --warm-up 180.
+
 A rate of 0 is an idle job. With --set backpressure.enabled=true, the figures include the rate that back-pressure allows.
 --backlog runs far_brokers.py's `rate` instead, with --until-end. These three count as worse than before if the whole
 95 % interval of their ratio says so.
@@ -24,6 +27,7 @@ Exit 1 when a figure that was measured misses its threshold.
 import argparse
 import collections
 import contextlib
+import itertools
 import pathlib
 import sqlite3
 import statistics
@@ -192,6 +196,7 @@ def main() -> int:
     parser.add_argument("--set", nargs="+", default=[])
     parser.add_argument("--seconds", type=int, default=15)
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--warm-up", type=int, default=30, help="seconds of runs that don't count")
     parser.add_argument("--build", type=pathlib.Path, default=ROOT / "build" / "release")
     parser.add_argument("--before", type=pathlib.Path, help="an older build")
     parser.add_argument("--folder", default="/var/tmp", help="for the ledgers")
@@ -204,7 +209,9 @@ def main() -> int:
         if asked.direct:
             kafka = types.SimpleNamespace(proxied_bootstrap=kafka.bootstrap, bootstrap=kafka.bootstrap, process=kafka.process)
         bench = Bench(asked, kafka, far, peer.at(kafka.bootstrap), server.create("shop"))
-        bench.run(Case("transactional", 2000))      # the broker's code gets compiled
+        warm_at = time.monotonic() + asked.warm_up
+        for case in itertools.takewhile(lambda _: time.monotonic() < warm_at, itertools.cycle(cases)):
+            bench.run(case)
         for turn in range(asked.rounds):            # the broker still gets faster, so no build is always the first
             for case in reversed(cases) if turn % 2 else cases:
                 runs[case].append(bench.run(case))
