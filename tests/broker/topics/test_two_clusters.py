@@ -170,7 +170,8 @@ def test_a_mirror_that_is_turned_round_is_refused_and_the_manual_leads_back(new_
     assert forth.service.run("--until-end") == 0, forth.service.log_tail()
     write(paris, b"b", -1)
     write(berlin, b"c", 1)
-    assert back.service.run("--until-end") == 77 and "FAILBACK" in back.service.log(), back.service.log_tail()
+    assert back.service.run("--until-end") == 77, back.service.log_tail()
+    assert "Failback without a prefix" in back.service.log()
     assert keys(paris) == b"ab"
 
     recipe, again = blocks("oncesink-mirror.7", "Failback without a prefix")
