@@ -183,9 +183,10 @@ class Fleet:
         return {int(partition): each for partition, each in self.topics("ends", topics=[topic])[topic].items()}
 
     def in_output(self):
+        """Sorted, since the brokers answer for their partitions in any order."""
         to = {partition: each["stable"] for partition, each in self.ends(self.output).items()}
         found = self.topics("fetch", to={self.output: to}, isolation="read_committed")["records"]
-        return [tuple(json.loads(base64.b64decode(record["value"]))) for record in found]
+        return sorted(tuple(json.loads(base64.b64decode(record["value"]))) for record in found)
 
     def assert_exact(self):
         """All machines die, and a new one does the rest. Returns the number of records."""
