@@ -169,6 +169,7 @@ static void consumers_stay_few_however_often_a_reading_begins_again(void **state
     assert_false(source_has_replaced(reading.source));
     read_to_the_end();
     source_free(reading.source);
+    client_reaper_wait(); /* they would count against the next test's second readers */
 }
 
 static void after_a_quiet_time_one_consumer_reads_all(void **state)

@@ -198,6 +198,7 @@ static void one_whose_reading_begins_again_lets_the_others_go_first(void **state
         assert_int_equal(assigned(), 1);
         assert_true(slow_fetch_second_begin(reading.source, &index, 1, true, &err));
         slow_fetch_second_close(reading.source); /* no message was taken */
+        client_reaper_wait(); /* no reading begins again while many consumers are closing */
     }
     read_until_left(0);
     source_free(reading.source);
