@@ -138,7 +138,8 @@ bool slow_fetch_second_begin(struct source *source, const size_t *indexes, size_
     struct source_consumer *last;
     struct err trouble;
 
-    assert(count > 0 && slow_fetch_second_can_begin(source));
+    /* Not the closing clients: another part may have ended one since the caller asked. */
+    assert(count > 0 && source->slow.replaced_count < SLOW_REPLACED_MAX);
     source->slow.moved_ms = clock_monotonic_ms();
     if ((is_fresh || source->consumer_count == 1) && !source_consumer_add(source, true, &trouble)) {
         log_warning("no fresh consumer: %s; going on with the one there is", trouble.text);
