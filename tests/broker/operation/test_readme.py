@@ -42,16 +42,20 @@ def await_true(machine, unit, condition, timeout_s=120):
         time.sleep(0.5)
 
 
+def add_kafkas_tools(machine):
+    for name, program in TOOLS.items():
+        tool = machine.path(f"/usr/local/bin/{name}")
+        tool.write_text(f'#!/bin/sh\nexec {shlex.join(java("128m", program))} "$@"\n')
+        tool.chmod(0o755)
+
+
 @pytest.fixture(scope="module")
 def machine():
     """With the package, and with Kafka's tools."""
     with Machine() as made:
         made.run("set -e\n" + blocks("oncesink-install.7", "The package")[0], folder=CHECKOUT, timeout_s=300 * SLOWNESS)
         assert made.run("command -v oncesinkd").stdout.startswith("/usr/")
-        for name, program in TOOLS.items():
-            tool = made.path(f"/usr/local/bin/{name}")
-            tool.write_text(f'#!/bin/sh\nexec {shlex.join(java("128m", program))} "$@"\n')
-            tool.chmod(0o755)
+        add_kafkas_tools(made)
         yield made
 
 
@@ -126,7 +130,7 @@ def step(heading):
 
 
 def test_the_first_job_runs_as_a_service_under_its_limits(payments, follow, topics):
-    settings, start, query, batches, _diagram, inspect = blocks("README", FIRST_JOB)
+    settings, start, query, batches, inspect = blocks("README", FIRST_JOB)
     topics("create_topics", topics={"payments": {"partitions": 3}})
     topics("feed", topics={"payments": [0, 1, 2]}, count=4500)
     payments.set(settings)
