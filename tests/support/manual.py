@@ -24,8 +24,10 @@ def blocks(page, heading):
 
 def resembles(sample, said):
     """Has a command said the sample's lines, in their order? "…" is any text. Numbers and widths may differ, and so
-    may what the machine's speed decides: whether the cap or the estimator has limited a batch."""
+    may the frames of sqlite3's versions, and what the machine's speed decides: whether the cap or the estimator has
+    limited a batch."""
     def shapes(lines):
+        lines = lines.translate(str.maketrans("╭╮╰╯╞╪╡═", "┌┐└┘├┼┤─"))
         for varying, fixed in (r"\d+([,.]\d+)*", "0"), (" +", " "), ("─+", "─"), ("estimator", "cap"):
             lines = re.sub(varying, fixed, lines)
         return lines.splitlines()
