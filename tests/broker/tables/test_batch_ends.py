@@ -8,6 +8,7 @@ All is drawn from a seed, which is printed: ONCESINK_SEED=N runs it again. ONCES
 
 import json
 import random
+import re
 
 import pytest
 
@@ -29,6 +30,12 @@ def draw(request):
     seed = new_seed()
     print(f"\nONCESINK_SEED={seed}", flush=True)
     return random.Random(seed + request.param)
+
+
+def reason_of(reason, value):
+    """For a truncate, which has no key, PostgreSQL names the referenced row that happens to come first in its pages."""
+    is_truncate = re.search(r'"was":\{("\w+":null,?)+\}', value or "")
+    return re.sub(r"\(Key .* is still referenced", "(Key … is still referenced", reason) if is_truncate else reason
 
 
 class Comparison:
@@ -59,7 +66,8 @@ class Comparison:
             "batch.max.records": size, **settings})
         try:
             assert service.run("--until-end") == 0, service.log_tail()
-            refused = [tuple(row) for row in service.rows("SELECT topic, offset, reason, value FROM set_aside_records")]
+            refused = [(topic, offset, reason_of(reason, value), value) for topic, offset, reason, value in
+                       service.rows("SELECT topic, offset, reason, value FROM set_aside_records")]
         finally:
             service.close()
         found = {table: sorted(map(json.dumps, rows)) for table, rows in database.texts().items()}
