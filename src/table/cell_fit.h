@@ -29,7 +29,7 @@ bool cell_fit_is_text(struct bytes bytes);
 bool cell_fit_is_bracketed(struct bytes text);
 
 /* By the field's schema, the column would give its value another meaning: a number would become a
- * time, a time a number or a day, or a string bytes. */
+ * time, a time a number or a day, or either of them bytes. */
 bool cell_fit_is_for_other_type(const struct column *column, struct field field);
 
 #endif

@@ -582,6 +582,25 @@ def test_a_column_gives_no_value_another_meaning(line, first, value, later, give
     assert str(line.column("f")[2]).startswith("2026-12-24" if later is MILLIS else str(given))
 
 
+@pytest.mark.parametrize(("first", "value", "later", "given", "shown"), [
+    ("bytes", {"$bytes": "31"}, MONEY, {"$decimal": "0.49"}, "0.49"), ("bytes", {"$bytes": "31"}, DAY, 20811, "2026-12-24"),
+    ("bytes", {"$bytes": "31"}, "int", 1, "1"), ("bytes", {"$bytes": "31"}, record("Box", a="int"), {"a": 1}, '"a"'),
+    (array("bytes"), [{"$bytes": "31"}], array("int"), [1], "1")], ids=["decimal", "day", "integer", "record", "integers"])
+def test_a_column_of_bytes_takes_no_other_type(line, first, value, later, given, shown):
+    if not line.database and first != "bytes":
+        pytest.skip("SQLite has arrays as texts")
+    for kind, each in (first, value), (later, given):
+        line.write(avro(record("shop.Sale", f=kind)), {"f": each})
+        said = line.append()
+    assert line.column("f")[1] is None and line.column("kafka_raw")[1] is not None
+    statement, = statements(said)
+    line.execute(statement)
+    line.write(avro(record("shop.Sale", f=later)), {"f": given})
+    line.append()
+    assert shown in line.column("CAST(f AS text)")[2] and not isinstance(line.column("f")[2], bytes)
+    assert first != "bytes" or line.column("CAST(f AS text)")[0] == "1"
+
+
 def test_a_delete_leaves_the_source_s_own_columns_empty(line):
     table = Table(("id",), source=TEXT, ts_ms=TEXT)
     line.send_events(table.event(2, "web", "4"))
