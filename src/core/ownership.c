@@ -256,7 +256,8 @@ static void warn_of_new_ledger(const struct runtime *runtime, const char *hint, 
     const struct strlist *inputs = &runtime->config->input_topics;
 
     log_warning("the ledger is new, and %s: nothing tells whether the job has run before. If so, "
-                "%s. If '%s' was recreated since, the old topic's records are missing",
+                "%s. If '%s' was recreated since, the old topic's records are missing. If "
+                "retention has deleted unread input, these records are lost, too",
                 hint,
                 may_duplicate ? "all that it reads again is duplicated" : "its tables are lost",
                 inputs->count > 0 ? inputs->items[0] : "an input");

@@ -28,6 +28,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 static const struct command_line_usage USAGE = {
     .doc =
@@ -101,11 +102,16 @@ static const struct range *staged_range(const struct survey *survey,
 }
 
 /* The job can meet a loss there. Another topic with the name of an input is for `forget`, but for
- * what a staged batch has read of the old one. */
+ * what a staged batch has read of the old one, also in a partition that the new one lacks. */
 static bool is_needed(const void *arg, const struct survey_partition *partition)
 {
-    return partition->input != NULL && partition->is_there &&
-           (staged_range(arg, partition) != NULL || (partition->is_named && !partition->is_other));
+    if (partition->input == NULL) {
+        return false;
+    }
+    if (staged_range(arg, partition) != NULL) {
+        return partition->is_there || partition->is_other;
+    }
+    return partition->is_there && partition->is_named && !partition->is_other;
 }
 
 static bool is_lost(const void *arg, const struct survey_partition *partition)
@@ -237,6 +243,12 @@ static bool accept_shared_inputs(struct survey *survey, struct err *err)
 
 /* ---- the database ---- */
 
+static bool is_other_topic(const struct ledger_input *one, const struct ledger_input *other)
+{
+    return one->topic_id[0] != '\0' && other->topic_id[0] != '\0' &&
+           strcmp(one->topic_id, other->topic_id) != 0;
+}
+
 /* From where the database has each input to where the ledger has it. */
 static bool count_rows(struct survey *survey, struct err *err)
 {
@@ -255,6 +267,9 @@ static bool count_rows(struct survey *survey, struct err *err)
             began.after_batch >= survey->database.found.written.batch) {
             from = began.offset; /* the database has offsets of a topic that is gone */
             lost->is_unknown |= began.after_batch > survey->database.found.written.batch;
+        } else if (at >= 0 && is_other_topic(&then.items[at], input)) {
+            from = input->began_offset; /* the same, but only a lost ledger knew since when */
+            lost->is_unknown = true;
         }
         answer_count_add(lost, survey_settled_until(survey, input) - (from > 0 ? from : 0));
     }

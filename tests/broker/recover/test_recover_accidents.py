@@ -108,6 +108,7 @@ def test_a_new_ledger_warns_if_only_a_hint_is_left_of_an_earlier_run(new_day, ki
     day.recreate_input()
     day.must_run()
     assert "nothing tells whether the job has run before" in day.warnings
+    assert "If retention has deleted unread input, these records are lost, too" in day.warnings
 
 
 @pytest.mark.parametrize("habit", ["mend", "log"])
@@ -356,6 +357,34 @@ def test_a_ledger_that_follows_the_database_leaves_a_recreated_input_to_forget(n
     getattr(day, accident)()
     assert Operator(day).recover().done[1:] == ["UPDATE", f"forget --input {day.input}"], day.told()
     day.assert_each_once()
+
+
+def test_a_rebuilt_ledger_does_not_count_from_the_offsets_of_a_forgotten_topic(new_day):
+    """Only the topic's id tells it that the restored database has the old topic's offsets."""
+    day = new_day("postgres")
+    deliver(day, 60)
+    day.back_up()
+    deliver(day, 10)
+    day.recreate_input()
+    do(day, "forget", "--input", day.input)
+    deliver(day, 100)
+    day.lose_ledger()
+    do(day, "rebuild")
+    day.restore_database()
+    assert "In all, up to 100 records are lost, and an unknown number besides" in day.tool("accept-loss").text, day.told()
+
+
+@pytest.mark.parametrize("kind", ["sql", "transactional-sql"])
+def test_a_staged_batch_can_go_on_without_a_partition_that_the_new_topic_lacks(new_day, kind):
+    day = new_day(kind, partitions=2)
+    deliver(day, 20)
+    staged = day.send(40)
+    assert day.run(failpoint="stage-after-commit:kill") == -signal.SIGKILL
+    day.shrink_input()
+    day.send(10)
+    assert counts(day, "accept-loss") == (40, 0)
+    Operator(day).recover()
+    day.assert_each_once(but=staged)
 
 
 def test_a_command_that_has_nothing_to_do_tells_that_the_job_has_stopped_for_something_else(new_day):
