@@ -252,9 +252,9 @@ bool cell_fit_is_for_other_type(const struct column *column, struct field field)
         return kind >= FIELD_DATE && kind <= FIELD_DURATION; /* the number has no unit */
     }
     if (column->kind == COLUMN_BYTES) {
-        return kind == FIELD_TEXT ? column->is_list
-                                  : kind != FIELD_ANY && kind != FIELD_BYTES &&
-                                        kind != FIELD_POINT && kind != FIELD_GEOMETRY;
+        return kind == FIELD_ANY || kind == FIELD_TEXT
+                   ? column->is_list && type != NULL
+                   : kind != FIELD_BYTES && kind != FIELD_POINT && kind != FIELD_GEOMETRY;
     }
     if (kind == FIELD_ANY || KINDS[column->kind] == FIELD_ANY || kind == KINDS[column->kind] ||
         (column->kind == COLUMN_TIME && kind == FIELD_ZONED_TIME)) {

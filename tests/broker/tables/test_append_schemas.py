@@ -585,7 +585,9 @@ def test_a_column_gives_no_value_another_meaning(line, first, value, later, give
 @pytest.mark.parametrize(("first", "value", "later", "given", "shown"), [
     ("bytes", {"$bytes": "31"}, MONEY, {"$decimal": "0.49"}, "0.49"), ("bytes", {"$bytes": "31"}, DAY, 20811, "2026-12-24"),
     ("bytes", {"$bytes": "31"}, "int", 1, "1"), ("bytes", {"$bytes": "31"}, record("Box", a="int"), {"a": 1}, '"a"'),
-    (array("bytes"), [{"$bytes": "31"}], array("int"), [1], "1")], ids=["decimal", "day", "integer", "record", "integers"])
+    (array("bytes"), [{"$bytes": "31"}], array("int"), [1], "1"),
+    (array("bytes"), [{"$bytes": "31"}], array(["bytes", "int"]), [branch("int", 1)], "1")],
+    ids=["decimal", "day", "integer", "record", "integers", "unions"])
 def test_a_column_of_bytes_takes_no_other_type(line, first, value, later, given, shown):
     if not line.database and first != "bytes":
         pytest.skip("SQLite has arrays as texts")
