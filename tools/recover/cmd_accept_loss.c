@@ -19,6 +19,7 @@
  * process goes on, also one with a new ledger. */
 #include "recover/losses.h"
 #include "recover/moved_inputs.h"
+#include "recover/old_rows.h"
 #include "recover/outdated.h"
 #include "recover/shared_database.h"
 #include "recover/shared_marks.h"
@@ -39,7 +40,8 @@ static const struct command_line_usage USAGE = {
         "the service's settings file. The "
         "service must not run.\v"
         "Without --yes nothing is changed. Exit: 0 shown, or done; 75 the service runs, or no "
-        "broker answers; 77 an output isn't there; 65, 78 ledger or settings can't be used.",
+        "broker answers; 77 an output isn't there, or rows would be overwritten; 65, 78 ledger or "
+        "settings can't be used.",
     .takes = TAKES_YES,
 };
 
@@ -149,8 +151,8 @@ static bool find_inputs(struct survey *survey, struct err *err)
 
         partition->from = range != NULL ? range->from : partition->input->next_offset;
         partition->until = partition->log[OFFSET_LOG_START];
-        if (range != NULL && partition->until < range->until &&
-            (partition->is_other || partition->to < range->until)) {
+        if (range != NULL && (partition->is_other ||
+                              (partition->until < range->until && partition->to < range->until))) {
             partition->until = range->until; /* others are there now */
         }
     }
@@ -249,7 +251,8 @@ static bool is_other_topic(const struct ledger_input *one, const struct ledger_i
            strcmp(one->topic_id, other->topic_id) != 0;
 }
 
-/* From where the database has each input to where the ledger has it. */
+/* From where the database has each input to where the ledger has it. If it is from before a
+ * `forget`, its rows are as they were then. ERR_DECISION: as old_rows_check. */
 static bool count_rows(struct survey *survey, struct err *err)
 {
     struct answer_count *lost = &survey->answer.lost;
@@ -260,14 +263,16 @@ static bool count_rows(struct survey *survey, struct err *err)
         const struct ledger_input *input = &survey->inputs.items[i];
         int64_t at = ledger_inputs_find(&then, input->topic, input->partition);
         int64_t from = at >= 0 ? then.items[at].next_offset : input->began_offset;
+        bool is_forgotten = at >= 0 && is_other_topic(&then.items[at], input);
         struct ledger_beginning began;
 
-        ok = ledger_input_began(survey->ledger, input, &began, err);
+        ok = ledger_input_began(survey->ledger, input, &began, err) &&
+             (!is_forgotten || input->partition > 0 || old_rows_check(survey, input->topic, err));
         if (ok && began.after_batch > 0 &&
             began.after_batch >= survey->database.found.written.batch) {
             from = began.offset; /* the database has offsets of a topic that is gone */
             lost->is_unknown |= began.after_batch > survey->database.found.written.batch;
-        } else if (at >= 0 && is_other_topic(&then.items[at], input)) {
+        } else if (is_forgotten) {
             from = input->began_offset; /* the same, but only a lost ledger knew since when */
             lost->is_unknown = true;
         }

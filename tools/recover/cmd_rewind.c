@@ -98,10 +98,13 @@ static bool choose_targets(struct survey *survey, struct err *err)
         !survey_tell_retried(survey, line->to_batch - 1, err)) {
         return false;
     }
-    /* An earlier rewind may have taken back the batches that the ledger has behind that one. */
-    if (refills_database(survey) && survey->database.verdict == ROWS_BEHIND &&
-        line->to_batch == survey->database.found.written.batch + 1) {
-        return survey_follow_database(survey, err);
+    /* The database may be from before a `forget`, however far the job goes back. */
+    if (refills_database(survey) && survey->database.verdict == ROWS_BEHIND) {
+        ok = survey_follow_database(survey, err);
+        /* An earlier rewind may have taken back the ledger's batches behind that one. */
+        if (!ok || line->to_batch == survey->database.found.written.batch + 1) {
+            return ok;
+        }
     }
     ok = moved_inputs_choose(survey, err);
     for (size_t i = 0; ok && line->to_batch != INT64_MAX && i < inputs->count; i++) {

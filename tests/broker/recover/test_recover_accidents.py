@@ -359,6 +359,25 @@ def test_a_ledger_that_follows_the_database_leaves_a_recreated_input_to_forget(n
     day.assert_each_once()
 
 
+@pytest.mark.parametrize("command", [["accept-loss"], ["rewind", "--to-batch", 1]], ids=["accept-loss", "rewind"])
+def test_no_command_lets_the_new_topic_overwrite_the_rows_of_a_restored_database(new_day, command):
+    """The restore has undone the UPDATE that forget had asked for."""
+    day = new_day("postgres-by-offset")
+    deliver(day, 30)
+    deliver(day, 30)
+    day.back_up()
+    refill(day)
+    Operator(day).recover()
+    day.restore_database()
+    refused = day.tool(*command, "--yes")
+    assert refused.code == 77, day.told()
+    day.run_sql(re.search(r"UPDATE .*;", refused.complaint)[0])
+    assert counts(day, *command)[0] is None     # nobody knows how many the old topic had
+    do(day, *command)
+    deliver(day, 100)
+    day.assert_each_once(but=range(60, 74 if command == ["accept-loss"] else 70))
+
+
 def test_a_rebuilt_ledger_does_not_count_from_the_offsets_of_a_forgotten_topic(new_day):
     """Only the topic's id tells it that the restored database has the old topic's offsets."""
     day = new_day("postgres")
@@ -381,10 +400,12 @@ def test_a_staged_batch_can_go_on_without_a_partition_that_the_new_topic_lacks(n
     staged = day.send(40)
     assert day.run(failpoint="stage-after-commit:kill") == -signal.SIGKILL
     day.shrink_input()
+    expired = day.send(100)
+    day.expire_input()
     day.send(10)
-    assert counts(day, "accept-loss") == (40, 0)
+    assert counts(day, "accept-loss") == (40, 0)    # forget counts the new topic's
     Operator(day).recover()
-    day.assert_each_once(but=staged)
+    day.assert_each_once(but=[*staged, *expired])
 
 
 def test_a_command_that_has_nothing_to_do_tells_that_the_job_has_stopped_for_something_else(new_day):
