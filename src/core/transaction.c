@@ -20,7 +20,8 @@
 #include <string.h>
 
 enum {
-    INIT_STEP_MS = 100, /* time-out of one call */
+    INIT_STEP_MS = 100,    /* time-out of one call */
+    ASK_BROKERS_MS = 2000, /* so often while these calls fail */
     COMMIT_STEP_MS = 1000,
     OFFSETS_MS = 20000, /* sending offsets, which may include finding the group's coordinator */
     COMMIT_MS = 45000,  /* all calls together */
@@ -112,17 +113,34 @@ bool transaction_is_final(const rd_kafka_error_t *error)
            !rd_kafka_error_is_retriable(error);
 }
 
+/* A new producer asks one broker for the others. If that one dies before it answers, librdkafka
+ * waits for it to come back, and knows no coordinator meanwhile (#4970). This request is sent all
+ * the same, and its answer counts even if it comes late. */
+static void ask_for_brokers(rd_kafka_t *handle)
+{
+    const struct rd_kafka_metadata *answer = NULL;
+
+    if (rd_kafka_metadata(handle, 0, NULL, &answer, INIT_STEP_MS) == RD_KAFKA_RESP_ERR_NO_ERROR) {
+        rd_kafka_metadata_destroy(answer);
+    }
+}
+
 /* The coordinator first aborts the transaction that a dead producer has left open, and answers that
  * it is busy meanwhile. librdkafka would ask again only after 500 ms, and readers of the outputs
  * would wait for so long. A new call asks at once, so the calls are short. */
 bool transaction_fence(rd_kafka_t *handle, const struct patience *patience, struct err *err)
 {
     struct err trouble = {.kind = ERR_NONE};
+    int64_t asked_ms = clock_monotonic_ms();
     rd_kafka_error_t *error;
     struct wait wait;
 
     wait_init(&wait, patience);
     for (;;) {
+        if (clock_monotonic_ms() - asked_ms >= ASK_BROKERS_MS) {
+            ask_for_brokers(handle);
+            asked_ms = clock_monotonic_ms();
+        }
         watchdog_arm("fencing earlier producers (init_transactions)", INIT_STEP_MS + HANG_MS);
         error = rd_kafka_init_transactions(handle, INIT_STEP_MS);
         watchdog_disarm();
