@@ -55,6 +55,19 @@ bool topic_check_writer(const struct ledger_topic *it, const struct ledger_image
                    it->name);
 }
 
+/* The `at_least` for a look at our last commit, whose marker may not be written yet. A topic that
+ * has lost its end doesn't reach so far. */
+static bool topic_ask_committed(struct ledger_topic *it, int64_t *until_out, struct err *err)
+{
+    const int64_t committed = atomic_load(&it->writer.committed_until);
+
+    if (!topic_ask_offset(it, OFFSET_LOG_END, until_out, err)) {
+        return false;
+    }
+    *until_out = *until_out < committed ? *until_out : committed;
+    return true;
+}
+
 /* `at_least`: as in topic_read_tail. */
 static bool topic_check_tail(struct ledger_topic *it, int64_t at_least, struct err *err)
 {
@@ -75,13 +88,15 @@ void ledger_topic_explain(struct ledger_topic *it, struct err *err)
     struct offset_span log;
     struct err found;
     struct patience patience;
+    int64_t until;
 
     if (it == NULL || it->writer.producer == NULL || err->kind != ERR_DECISION) {
         return;
     }
     patience = it->patience;
     it->patience = (struct patience){.timeout_ms = SHORT_PATIENCE_MS};
-    if (topic_read_tail(it, 0, &tail, &log, &found) && !topic_check_writer(it, &tail, &found)) {
+    if (topic_ask_committed(it, &until, &found) &&
+        topic_read_tail(it, until, &tail, &log, &found) && !topic_check_writer(it, &tail, &found)) {
         *err = found;
     } else if (it->replica.acknowledged == 0) {
         log_warning(
@@ -112,7 +127,7 @@ static bool topic_replace_producer(struct ledger_topic *it, struct err *err)
     if (topic_known(it)->partitions == 0) {
         return topic_refuse_lost(it, "is gone", err);
     }
-    if (!topic_check_tail(it, 0, err)) {
+    if (!topic_ask_committed(it, &end, err) || !topic_check_tail(it, end, err)) {
         return false;
     }
     log_warning("ledger.topic '%s': %s; replacing its producer", it->name, trouble.text);

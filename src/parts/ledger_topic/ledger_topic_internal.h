@@ -22,6 +22,7 @@ struct page_writer {
     atomic_bool is_tainted;     /* T2, the unclean answer */
     atomic_bool is_interrupted; /* the sync shall fail now */
     atomic_int_fast64_t sent_bytes;
+    atomic_int_fast64_t committed_until; /* behind the last record of our last commit */
 
     /* The transaction under way: */
     int64_t begun_ms, acknowledged_ms; /* CLOCK_MONOTONIC; the second of its last record */

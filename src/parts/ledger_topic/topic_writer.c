@@ -183,6 +183,7 @@ static bool writer_commit(struct ledger_topic *it, const struct patience *patien
             return false;
         }
     }
+    atomic_store(&writer->committed_until, writer->last_offset + 1);
     return true;
 }
 
