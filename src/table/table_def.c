@@ -242,6 +242,7 @@ void table_def_inherit(struct table_def *def, const struct table_def *old)
         if (before != NULL && strcmp(before->type, column->type) == 0) {
             column->is_near_miss = before->is_near_miss;
             column->has_field = before->has_field;
+            column->misfits = before->misfits;
             column->field_hash = before->field_hash;
         }
     }

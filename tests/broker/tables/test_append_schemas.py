@@ -672,6 +672,12 @@ def test_five_values_without_a_schema_bring_the_statement(line):
     assert line.column("code")[-1] == "B"
 
 
+@pytest.mark.parametrize("line", ["postgres"], indirect=True)
+def test_the_five_values_count_though_other_columns_are_added(line):
+    line.send_json({"code": 1}, *[value for n in range(5) for value in ({"code": "A"}, {f"other{n}": 1})])
+    assert having('"code" TYPE text', statements(line.warnings("--append", "-Xbatch.max.records=1")))
+
+
 # ── change events ───────────────────────────────────────────────────────────────────────────────
 
 @pytest.mark.parametrize("key, ops, kept", [(("id",), "cud", None), (("id",), "dc", None), ((), "dc", "Bo")],
