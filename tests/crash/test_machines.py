@@ -246,6 +246,9 @@ def test_machines_die_freeze_and_lose_their_lines_and_each_record_has_its_effect
         fleet.await_work()
         topics("alter_configs", topic=fleet.ledger_topic, configs=COMPACTED_SOON)
         campaign.run(seed)
+    except AssertionError:
+        fleet.keep_evidence()
+        raise
     finally:
         feed.stop()
         skipped = [line for line in cluster.skipped_markers().splitlines() if f"{fleet.name}-" in line]

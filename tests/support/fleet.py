@@ -15,10 +15,11 @@ import collections
 import json
 import re
 import shutil
+import subprocess
 import time
 
 from markers import advised_aborts, kafka_transactions
-from service import REPORTS, SLOWNESS, Service
+from service import REPORTS, SLOWNESS, Service, program
 from trouble import await_true
 
 SQL = """CREATE TABLE IF NOT EXISTS tickets (part INTEGER, place INTEGER, token TEXT);
@@ -109,6 +110,17 @@ class Fleet:
 
     def told(self):
         return "".join(f"\n── {machine.log_path}\n{machine.last_lines()}" for machine in self.machines)
+
+    def keep_evidence(self):
+        """The brokers end with the test. Saves the ledger's topic, and prints whether a new machine could restore it now."""
+        for machine in self.machines:
+            machine.close()
+        to = {self.ledger_topic: {0: self.ends(self.ledger_topic)[0]["stable"]}}
+        for isolation in "read_committed", "read_uncommitted":
+            (self.folder / f"{isolation}.json").write_text(json.dumps(self.topics("fetch", to=to, isolation=isolation)))
+        last = self.add()
+        last._write_settings()
+        print(subprocess.run([program("oncesink-recover"), "verify", last.file], capture_output=True, text=True, timeout=200))
 
     def begin_feed(self, count, **how):
         return self.topics.begin("feed", topics={self.input: list(range(PARTITIONS))}, count=count, style="json", **how)
