@@ -563,14 +563,8 @@ def test_a_value_that_json_schema_has_not_checked_is_kept(line, kind, exact, oth
 MILLIS, DAY = {"type": "long", "logicalType": "timestamp-millis"}, {"type": "int", "logicalType": "date"}
 
 
-@pytest.mark.parametrize(("first", "value", "later", "given"), [
-    (MILLIS, 1798155900000, "long", 12), ("long", 7, MILLIS, 1798155900000), (DAY, 20811, MILLIS, 1798155900000),
-    (MILLIS, 1798155900000, "string", "now"), (MILLIS, 1798155900000, "string", "01/02/2026"),
-    ({"type": "string", "logicalType": "uuid"}, "0190c1de-7a3b-4c5d-8e9f-a1b2c3d4e5f6", "string", "order-7")],
-    ids=["number_as_time", "time_as_number", "time_as_day", "now", "local_day", "no_uuid"])
-def test_a_column_gives_no_value_another_meaning(line, first, value, later, given):
-    if not line.database and first != "long":
-        pytest.skip("SQLite has these as texts")
+def change_type(line, first, value, later, given):
+    """The later type's value goes to kafka_raw. After the printed statement it comes again, as the third row."""
     for kind, each in (first, value), (later, given):
         line.write(avro(record("shop.Sale", f=kind)), {"f": each})
         said = line.append()
@@ -579,6 +573,17 @@ def test_a_column_gives_no_value_another_meaning(line, first, value, later, give
     line.execute(statement)
     line.write(avro(record("shop.Sale", f=later)), {"f": given})
     line.append()
+
+
+@pytest.mark.parametrize(("first", "value", "later", "given"), [
+    (MILLIS, 1798155900000, "long", 12), ("long", 7, MILLIS, 1798155900000), (DAY, 20811, MILLIS, 1798155900000),
+    (MILLIS, 1798155900000, "string", "now"), (MILLIS, 1798155900000, "string", "01/02/2026"),
+    ({"type": "string", "logicalType": "uuid"}, "0190c1de-7a3b-4c5d-8e9f-a1b2c3d4e5f6", "string", "order-7")],
+    ids=["number_as_time", "time_as_number", "time_as_day", "now", "local_day", "no_uuid"])
+def test_a_column_gives_no_value_another_meaning(line, first, value, later, given):
+    if not line.database and first != "long":
+        pytest.skip("SQLite has these as texts")
+    change_type(line, first, value, later, given)
     assert str(line.column("f")[2]).startswith("2026-12-24" if later is MILLIS else str(given))
 
 
@@ -591,14 +596,7 @@ def test_a_column_gives_no_value_another_meaning(line, first, value, later, give
 def test_a_column_of_bytes_takes_no_other_type(line, first, value, later, given, shown):
     if not line.database and first != "bytes":
         pytest.skip("SQLite has arrays as texts")
-    for kind, each in (first, value), (later, given):
-        line.write(avro(record("shop.Sale", f=kind)), {"f": each})
-        said = line.append()
-    assert line.column("f")[1] is None and line.column("kafka_raw")[1] is not None
-    statement, = statements(said)
-    line.execute(statement)
-    line.write(avro(record("shop.Sale", f=later)), {"f": given})
-    line.append()
+    change_type(line, first, value, later, given)
     assert shown in line.column("CAST(f AS text)")[2] and not isinstance(line.column("f")[2], bytes)
     assert first != "bytes" or line.column("CAST(f AS text)")[0] == "1"
 
