@@ -93,11 +93,8 @@ bool producer_new(const struct producer_options *options, struct producer **prod
 
 void producer_learn_partitions(struct producer *producer)
 {
-    const struct rd_kafka_metadata *answer = NULL;
-
-    if (producer != NULL && rd_kafka_metadata(producer->handle, 0, NULL, &answer, LEARN_MS) ==
-                                RD_KAFKA_RESP_ERR_NO_ERROR) {
-        rd_kafka_metadata_destroy(answer);
+    if (producer != NULL) {
+        client_refresh_metadata(producer->handle, LEARN_MS);
     }
 }
 

@@ -113,21 +113,12 @@ bool transaction_is_final(const rd_kafka_error_t *error)
            !rd_kafka_error_is_retriable(error);
 }
 
-/* A new producer asks one broker for the others. If that one dies before it answers, librdkafka
- * waits for it to come back, and knows no coordinator meanwhile (#4970). This request is sent all
- * the same, and its answer counts even if it comes late. */
-static void ask_for_brokers(rd_kafka_t *handle)
-{
-    const struct rd_kafka_metadata *answer = NULL;
-
-    if (rd_kafka_metadata(handle, 0, NULL, &answer, INIT_STEP_MS) == RD_KAFKA_RESP_ERR_NO_ERROR) {
-        rd_kafka_metadata_destroy(answer);
-    }
-}
-
 /* The coordinator first aborts the transaction that a dead producer has left open, and answers that
  * it is busy meanwhile. librdkafka would ask again only after 500 ms, and readers of the outputs
- * would wait for so long. A new call asks at once, so the calls are short. */
+ * would wait for so long. A new call asks at once, so the calls are short.
+ *
+ * A new producer asks one broker for the others. If that one dies before it answers, librdkafka
+ * waits for it to come back, and knows no coordinator meanwhile (#4970). So we ask, too. */
 bool transaction_fence(rd_kafka_t *handle, const struct patience *patience, struct err *err)
 {
     struct err trouble = {.kind = ERR_NONE};
@@ -138,7 +129,7 @@ bool transaction_fence(rd_kafka_t *handle, const struct patience *patience, stru
     wait_init(&wait, patience);
     for (;;) {
         if (clock_monotonic_ms() - asked_ms >= ASK_BROKERS_MS) {
-            ask_for_brokers(handle);
+            client_refresh_metadata(handle, INIT_STEP_MS);
             asked_ms = clock_monotonic_ms();
         }
         watchdog_arm("fencing earlier producers (init_transactions)", INIT_STEP_MS + HANG_MS);
