@@ -215,6 +215,7 @@ bool ledger_topic_take_over(struct ledger_topic *it, bool stands_by, struct err 
         return false;
     }
     it->log_start = log.from;
+    it->replica.acknowledged = it->replica.timeline.commits = tail.head.timeline.commits;
     ledger_image_init(&it->image, &tail.head, log.until);
     ok = (!restores || ledger_restore_open(path, &restore, err)) &&
          topic_read(it, log, &it->image, restore, err) &&
@@ -227,7 +228,6 @@ bool ledger_topic_take_over(struct ledger_topic *it, bool stands_by, struct err 
     }
     topic_end_reading(it);
     start_tell(it, &local, restores, clock_monotonic_ms() - begun_ms);
-    it->replica.acknowledged = it->replica.timeline.commits = tail.head.timeline.commits;
     if (!restores && local.timeline.commits > it->replica.timeline.commits) {
         it->replica.timeline.commits = local.timeline.commits;
     }

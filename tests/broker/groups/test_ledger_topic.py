@@ -373,6 +373,7 @@ def test_only_the_newest_disk_fills_a_harmed_topic_again(machines, harm):
     getattr(machines, harm)()
     for machine in machines.new(), old:
         assert machine.run("--until-end") == 77 and moved_away(machine) == 0, machine.log()
+        assert ("has no ledger yet" in machine.log()) == (harm in ("deleted", "recreated"))
     machines.deliver(newest)
     machines.assert_exact_on_a_new_machine()
 
