@@ -90,10 +90,11 @@ MUST_CHECK bool topic_read_tail(struct ledger_topic *it, int64_t at_least,
                                 struct ledger_image *tail_out, struct offset_span *log_out,
                                 struct err *err);
 
-/* Reads committed records into the image. `restore` gets its pages; NULL = nobody does. */
-MUST_CHECK bool topic_read(struct ledger_topic *it, struct offset_span span,
-                           struct ledger_image *image, struct ledger_restore *restore,
-                           struct err *err);
+/* Reads the whole `log` into it->image, and once more if the pages aren't those of `head`. They may
+ * still not be. `restore` gets them; NULL = nobody does. */
+MUST_CHECK bool topic_read_image(struct ledger_topic *it, const struct ledger_head *head,
+                                 struct offset_span log, struct ledger_restore *restore,
+                                 struct err *err);
 
 /* ---- topic_start.c ---- */
 

@@ -70,9 +70,8 @@ static bool copy_restore(struct ledger_topic *it, const struct ledger_head *head
     bool ok;
 
     it->patience.timeout_ms = PATIENCE_MS;
-    ledger_image_init(&it->image, head, log.until);
     ok = ledger_restore_open(path, &restore, err) &&
-         topic_read(it, log, &it->image, restore, err) &&
+         topic_read_image(it, head, log, restore, err) &&
          (ledger_image_is_whole(&it->image) || copy_refuse(it, log, err)) &&
          ledger_restore_finish(restore, head, err);
     ledger_restore_close(restore);

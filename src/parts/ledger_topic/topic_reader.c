@@ -17,6 +17,7 @@ enum {
     MARKER_PAUSE_MS = 5,
     MARKER_MS = 10000, /* a transaction whose marker takes longer hangs */
     TAIL_OFFSETS = 16, /* each further look goes back so many times as far */
+    CLEANER_MS = 1000,
     TELL_AFTER_MS = 1500,
     TELL_RECORDS = 1024,
 };
@@ -186,8 +187,8 @@ static bool reading_take(void *arg, size_t span, const rd_kafka_message_t *messa
     return !reading->has_failed;
 }
 
-bool topic_read(struct ledger_topic *it, struct offset_span span, struct ledger_image *image,
-                struct ledger_restore *restore, struct err *err)
+static bool topic_read(struct ledger_topic *it, struct offset_span span, struct ledger_image *image,
+                       struct ledger_restore *restore, struct err *err)
 {
     struct range_span unread = {.topic = it->name, .from = span.from, .until = span.until};
     struct topic_reading reading = {.topic = it,
@@ -214,6 +215,29 @@ bool topic_read(struct ledger_topic *it, struct offset_span span, struct ledger_
                    "ledger.topic '%s' was not read to its end: %s", it->name,
                    err->kind == ERR_STOPPED ? "asked to stop"
                                             : "it has changed, or brokers are away; start again");
+}
+
+/* While the log cleaner replaces segments, a Fetch may list aborted transactions wrongly. So one
+ * wrong sum doesn't prove that the topic is damaged. */
+bool topic_read_image(struct ledger_topic *it, const struct ledger_head *head,
+                      struct offset_span log, struct ledger_restore *restore, struct err *err)
+{
+    struct wait wait;
+
+    ledger_image_init(&it->image, head, log.until);
+    if (!topic_read(it, log, &it->image, restore, err)) {
+        return false;
+    }
+    if (head->timeline.id[0] == '\0' || ledger_image_is_whole(&it->image)) {
+        return true;
+    }
+    err_set(err, ERR_TEMPORARY, 0, "the pages of ledger.topic '%s' don't match their checksum",
+            it->name);
+    log_notice("%s; reading them again", err->text);
+    ledger_image_deinit(&it->image);
+    ledger_image_init(&it->image, head, log.until);
+    wait_init(&wait, &it->patience);
+    return wait_pause(&wait, CLEANER_MS, err) && topic_read(it, log, &it->image, restore, err);
 }
 
 /* Brokers answer a commit before they write its marker. They may skip that (KAFKA-20734). */

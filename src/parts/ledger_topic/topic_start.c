@@ -216,9 +216,8 @@ bool ledger_topic_take_over(struct ledger_topic *it, bool stands_by, struct err 
     }
     it->log_start = log.from;
     it->replica.acknowledged = it->replica.timeline.commits = tail.head.timeline.commits;
-    ledger_image_init(&it->image, &tail.head, log.until);
     ok = (!restores || ledger_restore_open(path, &restore, err)) &&
-         topic_read(it, log, &it->image, restore, err) &&
+         topic_read_image(it, &tail.head, log, restore, err) &&
          start_check_image(it, !restores && local.state == LOCAL_SOUND, err) &&
          (!restores || ledger_restore_finish(restore, &it->image.head, err));
     ledger_restore_close(restore);

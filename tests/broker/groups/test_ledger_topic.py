@@ -10,6 +10,7 @@ import re
 import shutil
 import signal
 import sqlite3
+import struct
 import subprocess
 import time
 import urllib.request
@@ -17,6 +18,7 @@ import urllib.request
 import pytest
 
 from job_status import LISTEN
+from proxy import Api, alter
 from recover import Answer, ledger_files, recover
 from service import Service, program
 from trouble import await_true
@@ -375,6 +377,24 @@ def test_only_the_newest_disk_fills_a_harmed_topic_again(machines, harm):
         assert machine.run("--until-end") == 77 and moved_away(machine) == 0, machine.log()
         assert ("has no ledger yet" in machine.log()) == (harm in ("deleted", "recreated"))
     machines.deliver(newest)
+    machines.assert_exact_on_a_new_machine()
+
+
+def test_a_reading_that_shows_an_aborted_page_is_repeated(proxied, peer, tmp_path, name):
+    """A Fetch beside the log cleaner may leave a transaction out of its list of aborted ones. Here the proxy does that."""
+    kafka, proxy = proxied
+    machines = Machines(peer.at(kafka.bootstrap), tmp_path, name)
+    machines.deliver(machines.new())
+    first, = machines.topics("produce", abort=True, records=[
+        {"topic": machines.pages, "partition": 0, "key": encoded("3"), "value": encoded("x" * 4096)}])["offsets"]
+    machine = machines.new(**{"bootstrap.servers": kafka.proxied_bootstrap})
+
+    def unlist(answer):
+        """The list stands before the records."""
+        return answer.replace(struct.pack(">q", first), b"\x7f" * 8, 1)
+    proxy.add(alter(unlist), api=Api.FETCH, times=None, when=lambda _: "reading them again" not in machine.log())
+    assert "reading them again" in machines.deliver(machine).log()
+    assert "the ledger is restored" in machine.log()
     machines.assert_exact_on_a_new_machine()
 
 
