@@ -9,8 +9,8 @@
 const char *client_unpatched_cost(void)
 {
 #ifdef ONCESINK_RDKAFKA_STOCK
-    return "This librdkafka is unpatched: an idempotent job can lose old records in one rare\n"
-           "case, compressed records may exceed the memory limit, and jobs are slower.\n"
+    return "This librdkafka is unpatched: a job can lose records in two rare cases,\n"
+           "compressed records may exceed the memory limit, and jobs are slower.\n"
            "See oncesink-guarantee(7), What it relies on.\n";
 #else
     return "";
