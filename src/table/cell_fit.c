@@ -251,10 +251,11 @@ bool cell_fit_is_for_other_type(const struct column *column, struct field field)
     if (column->kind >= COLUMN_INTEGER && column->kind <= COLUMN_DECIMAL) {
         return kind >= FIELD_DATE && kind <= FIELD_DURATION; /* the number has no unit */
     }
+    if (column->kind == COLUMN_BYTES && (kind == FIELD_ANY || kind == FIELD_TEXT)) {
+        return type != NULL && (column->is_list || !yyjson_is_str(field.json));
+    }
     if (column->kind == COLUMN_BYTES) {
-        return kind == FIELD_ANY || kind == FIELD_TEXT
-                   ? column->is_list && type != NULL
-                   : kind != FIELD_BYTES && kind != FIELD_POINT && kind != FIELD_GEOMETRY;
+        return kind != FIELD_BYTES && kind != FIELD_POINT && kind != FIELD_GEOMETRY;
     }
     if (kind == FIELD_ANY || KINDS[column->kind] == FIELD_ANY || kind == KINDS[column->kind] ||
         (column->kind == COLUMN_TIME && kind == FIELD_ZONED_TIME)) {

@@ -601,6 +601,14 @@ def test_a_column_of_bytes_takes_no_other_type(line, first, value, later, given,
     assert first != "bytes" or line.column("CAST(f AS text)")[0] == "1"
 
 
+def test_a_column_of_bytes_takes_no_number_of_a_union(line):
+    line.write(avro(record("shop.Sale", f="bytes")), {"f": {"$bytes": "31"}})
+    line.append()
+    line.write(avro(record("shop.Sale", f=["bytes", "int"])), {"f": branch("int", 7)})
+    assert any("f: the column can't keep a value" in warning for warning in line.append())
+    assert line.column("f")[1] is None and line.column("kafka_raw")[1] is not None
+
+
 def test_a_delete_leaves_the_source_s_own_columns_empty(line):
     table = Table(("id",), source=TEXT, ts_ms=TEXT)
     line.send_events(table.event(2, "web", "4"))
