@@ -71,6 +71,24 @@ endif()
 # The library as systems have it: `tools/setup test` makes it.
 find_root("" librdkafka-stock-2.8.* rdkafka_stock_root)
 
+# A library may be left from an earlier release. tools/library's stamp has the checksums of its patches.
+function(warn_of_other_patches root)
+  if(NOT EXISTS ${root}/stamp)
+    return()
+  endif()
+  file(READ ${root}/stamp stamp)
+  file(GLOB patches CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tools/librdkafka/*.patch)
+  foreach(patch IN LISTS patches)
+    file(SHA256 ${patch} checksum)
+    if(NOT stamp MATCHES ${checksum})
+      get_filename_component(name ${patch} NAME)
+      message(WARNING "The librdkafka in ${root} lacks this release's ${name}, so jobs may lose "
+                      "records. Build it again with `tools/setup build`, or with tools/library.")
+      return()
+    endif()
+  endforeach()
+endfunction()
+
 set(rdkafka_root "")
 if(ONCESINK_SYSTEM_RDKAFKA STREQUAL stock)
   if(NOT rdkafka_stock_root)
@@ -99,6 +117,7 @@ if(rdkafka_root)
                         "it, give -DONCESINK_SYSTEM_RDKAFKA=ON -DCMAKE_PREFIX_PATH=${rdkafka_root}")
   endif()
   summarize(librdkafka "${rdkafka_root}, with Oncesink's patches")
+  warn_of_other_patches(${rdkafka_root})
   system_library(zstd ZSTD libzstd libzstd-dev libzstd-devel)
   target_link_libraries(rdkafka_archive INTERFACE PkgConfig::OPENSSL PkgConfig::SASL PkgConfig::LZ4
                         PkgConfig::ZSTD PkgConfig::ZLIB)

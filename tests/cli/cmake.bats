@@ -46,6 +46,19 @@ configure() { cmake -S "$root" -B "$PWD/build" -G Ninja "$@"; }
     [[ $(configure -DONCESINK_SYSTEM_RDKAFKA=ON) == *"It is unpatched"* ]]
 }
 
+@test "a librdkafka with the patches of an earlier release gets a warning" {
+    local made=cache/oncesink/librdkafka-2.8.0
+    rdkafka_in $made '#define ONCESINK_RDKAFKA_ONE_REQUEST'
+    sha256sum "$root"/tools/librdkafka/*.patch >$made/stamp
+    run configure
+    [ "$status" -eq 0 ]
+    [[ $output != *Warning* ]]
+    sed -i /aborted-twice/d $made/stamp
+    run configure
+    [ "$status" -eq 0 ]
+    [[ $output == *Warning*aborted-twice.patch*tools/setup* ]]
+}
+
 @test "a preset takes no unpatched librdkafka for a patched one" {
     run configure --preset release
     [ "$status" -eq 1 ]
