@@ -10,6 +10,7 @@ import contextlib
 import os
 import random
 import signal
+import struct
 import threading
 import time
 
@@ -19,10 +20,10 @@ from ask import partitions
 from cluster import Cluster
 from fleet import SESSION_MS, Fleet
 from full import FULL, SOAK
-from proxy import Api, Proxy, cut_after, cut_before, delay, hold, let_pass
+from proxy import Api, Proxy, alter, cut_after, cut_before, delay, hold, let_pass
 from seed import new_seed
 from trouble import Trouble, await_true, make_internal_topics
-from wire import Error, body_of, errors, fence, is_commit, produced
+from wire import Error, asked, body_of, errors, fence, is_commit, produced
 
 FAULTS = int(os.environ.get("ONCESINK_FAULTS") or (200 if SOAK else 36 if FULL else 12))
 FAULTS_A_TROUBLE = 3    # so many faults of machines fall into one trouble of the brokers
@@ -301,6 +302,27 @@ def test_a_lost_answer_of_the_ledgers_topic_leads_to_a_new_producer(proxy, fleet
     assert errors(lost.hits[0], lost.hits[0].answer) == {0}
     assert_new_producer(fleet, machine, pages)
     assert fleet.assert_exact() == 500
+
+
+def test_a_late_marker_of_the_last_commit_is_no_lost_end(proxy, fleet):
+    """Brokers answer a commit before they write its marker. When the job looks who wrote last, the proxy shows it that moment."""
+    def asks_for_stable(request):
+        """No replica, read_committed; the latest offset, and three empty lists of tags."""
+        return (body_of(request).take(5) == struct.pack(">ib", -1, 1) and request.body.endswith(struct.pack(">q3x", -1))
+                and asked(request) == [(fleet.ledger_topic, [0])])
+
+    def before_the_head(answer):
+        """The leader's epoch and the tags follow the offset."""
+        return answer[:-15] + struct.pack(">q", struct.unpack(">q", answer[-15:-7])[0] - 2) + answer[-7:]
+
+    machine = begin_work(fleet)
+    lost = ledger_rule(proxy, fleet, machine, cut_after(), Api.END_TXN, nth=2)
+    late = proxy.add(alter(before_the_head), api=Api.LIST_OFFSETS, client=machine.name, times=5,    # the watch asks, too
+                     when=lambda request: lost.hits and asks_for_stable(request))
+    pages = ledger_rule(proxy, fleet, machine, let_pass(), Api.PRODUCE, times=None)
+    work_on(fleet, 100, batches=4)
+    assert_new_producer(fleet, machine, pages)
+    assert len(late.hits) == 5
 
 
 def test_a_late_commit_of_the_ledgers_topic_is_refused(proxy, fleet):
