@@ -380,8 +380,8 @@ def test_only_the_newest_disk_fills_a_harmed_topic_again(machines, harm):
     machines.assert_exact_on_a_new_machine()
 
 
-def test_a_reading_that_shows_an_aborted_page_is_repeated(proxied, peer, tmp_path, name):
-    """A Fetch beside the log cleaner may leave a transaction out of its list of aborted ones. Here the proxy does that."""
+def test_a_reading_with_a_wrong_sum_is_repeated(proxied, peer, tmp_path, name):
+    """The proxy spoils the first reading: it takes a transaction off the list of the aborted ones."""
     kafka, proxy = proxied
     machines = Machines(peer.at(kafka.bootstrap), tmp_path, name)
     machines.deliver(machines.new())
