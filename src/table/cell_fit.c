@@ -268,22 +268,28 @@ bool cell_fit_is_for_other_type(const struct column *column, struct field field)
 /* ---- values that their schema hasn't checked ---- */
 
 /* RFC 3339, without a leap second, and with at most microseconds. */
-static bool text_is_instant(const char *text)
+static bool text_is_zoned_time(const char *text)
 {
     enum { FRACTION_SIZE_MAX = 7 };
-    const char *zone = text + strlen("2026-12-24T13:45:00");
+    const char *zone;
     size_t fraction;
 
-    if (fnmatch("[0-9][0-9][0-9][0-9]-[01][0-9]-[0-3][0-9][Tt ][0-2][0-9]:[0-5][0-9]:[0-5][0-9]?*",
-                text, 0) != 0) {
+    if (fnmatch("[0-2][0-9]:[0-5][0-9]:[0-5][0-9]?*", text, 0) != 0) {
         return false;
     }
+    zone = text + strlen("13:45:00");
     fraction = strspn(zone, ".0123456789");
     if (fraction > FRACTION_SIZE_MAX &&
         strspn(zone + FRACTION_SIZE_MAX, "0") < fraction - FRACTION_SIZE_MAX) {
         return false;
     }
     return zone[fraction] != '\0' && strchr("Zz+-", zone[fraction]) != NULL;
+}
+
+static bool text_is_instant(const char *text)
+{
+    return fnmatch("[0-9][0-9][0-9][0-9]-[01][0-9]-[0-3][0-9][Tt ]*", text, 0) == 0 &&
+           text_is_zoned_time(text + strlen("2026-12-24T"));
 }
 
 enum cell_fit cell_fit_unchecked(const struct column *column, struct field field)
@@ -305,11 +311,15 @@ enum cell_fit cell_fit_unchecked(const struct column *column, struct field field
         return fit_double((struct bytes){.at = yyjson_get_raw(field.json),
                                          .size = (int64_t)yyjson_get_len(field.json)});
     }
-    if (text == NULL || (column->kind != COLUMN_DATE && column->kind != COLUMN_INSTANT)) {
+    if (text == NULL || (column->kind != COLUMN_DATE && column->kind != COLUMN_TIME &&
+                         column->kind != COLUMN_INSTANT)) {
         return fit;
     }
     if (!text_suits(column, text)) {
         return FIT_NONE;
+    }
+    if (column->kind == COLUMN_TIME) {
+        return fit_exact_if(text_is_zoned_time(text));
     }
     return fit_exact_if(column->kind == COLUMN_DATE ? strlen(text) == strlen("2026-12-24")
                                                     : text_is_instant(text));

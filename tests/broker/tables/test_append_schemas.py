@@ -548,7 +548,9 @@ def test_values_stay_apart_in_a_column_for_another_type(line, first, value, late
     ({"type": "array", "items": {"type": "number"}}, [0.1, 2**53], [[0.1, 2**53 + 1]]),
     ({"type": "string", "format": "date-time"}, "2017-01-01T00:00:00.123456000+01:00",
      ["now", "2016-12-31T23:59:60Z", "2017-01-01T00:00:00", "2017-01-01", "2017-01-01T00:00:00.0000001Z"]),
-    ({"type": "string", "format": "date"}, "2017-01-01", ["today", "2017-01-01T10:00:00Z"])], ids=["number", "numbers", "time", "day"])
+    ({"type": "string", "format": "date"}, "2017-01-01", ["today", "2017-01-01T10:00:00Z"]),
+    ({"type": "string", "format": "time"}, "03:04:05.5+01:00", ["now", "allballs", "03:04:05"])],
+    ids=["number", "numbers", "time", "day", "time_of_day"])
 @pytest.mark.parametrize("line", ["postgres"], indirect=True)
 def test_a_value_that_json_schema_has_not_checked_is_kept(line, kind, exact, others):
     schema = {"kind": "json", "schema": {"title": "Sale", "type": "object", "properties": {"f": kind}}}
