@@ -64,6 +64,8 @@ static bool survey_find_ledger(struct survey *survey, const struct command_line_
                                struct err *err)
 {
     const unsigned takes = usage->takes;
+    struct ledger_topic_look look = {0};
+    bool is_empty;
     bool ok;
 
     if (survey->config->ledger_topic == NULL || (takes & TAKES_TABLES) != 0) {
@@ -74,11 +76,18 @@ static bool survey_find_ledger(struct survey *survey, const struct command_line_
         return false;
     }
     if (!survey->line.yes || (takes & TAKES_GROUP) != 0) {
-        return ledger_topic_read_copy(survey->config, &(struct ledger_topic_look){0}, err);
+        ok = ledger_topic_read_copy(survey->config, &look, err);
+        is_empty = look.head.timeline.id[0] == '\0';
+        log_set_level(LOG_WARNING);
+    } else {
+        log_set_level(LOG_WARNING); /* it tells of a file that is moved away */
+        ok = ledger_topic_open(survey->config, &survey->patience, &survey->ledger_topic, err) &&
+             ledger_topic_take_over(survey->ledger_topic, false, err);
+        is_empty = ledger_topic_is_empty(survey->ledger_topic);
     }
-    log_set_level(LOG_WARNING); /* it tells of a file that is moved away */
-    ok = ledger_topic_open(survey->config, &survey->patience, &survey->ledger_topic, err) &&
-         ledger_topic_take_over(survey->ledger_topic, false, err);
+    if (ok && is_empty) {
+        ledger_topic_warn_of_no_ledger(survey->config);
+    }
     log_set_level(LOG_ERROR);
     return ok;
 }

@@ -82,6 +82,19 @@ static bool topic_check_tail(struct ledger_topic *it, int64_t at_least, struct e
            (log.from == it->log_start || topic_refuse_lost(it, "has lost its first records", err));
 }
 
+void ledger_topic_warn_of_no_ledger(const struct config *config)
+{
+    log_warning(
+        "ledger.topic '%s' has no ledger yet. If the job has run before, don't recover this "
+        "ledger at once: check the topic's name, and start the machine that ran the job last",
+        config->ledger_topic);
+}
+
+bool ledger_topic_is_empty(const struct ledger_topic *it)
+{
+    return it->replica.acknowledged == 0;
+}
+
 void ledger_topic_explain(struct ledger_topic *it, struct err *err)
 {
     struct ledger_image tail;
@@ -98,11 +111,8 @@ void ledger_topic_explain(struct ledger_topic *it, struct err *err)
     if (topic_ask_committed(it, &until, &found) &&
         topic_read_tail(it, until, &tail, &log, &found) && !topic_check_writer(it, &tail, &found)) {
         *err = found;
-    } else if (it->replica.acknowledged == 0) {
-        log_warning(
-            "ledger.topic '%s' has no ledger yet. If the job has run before, don't recover this "
-            "ledger at once: check the topic's name, and start the machine that ran the job last",
-            it->name);
+    } else if (ledger_topic_is_empty(it)) {
+        ledger_topic_warn_of_no_ledger(it->config);
     }
     it->patience = patience;
 }

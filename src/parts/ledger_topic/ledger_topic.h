@@ -49,6 +49,11 @@ MUST_CHECK bool ledger_topic_step(struct ledger_topic *it, struct ledger *ledger
  * `err` says that instead. Or warns that a better ledger may be elsewhere. */
 void ledger_topic_explain(struct ledger_topic *it, struct err *err);
 
+/* After ledger_topic_take_over: the topic has no head. Its name may be mistyped then, and whoever
+ * advises to recover the ledger warns first. */
+bool ledger_topic_is_empty(const struct ledger_topic *it);
+void ledger_topic_warn_of_no_ledger(const struct config *config);
+
 /* Ends a sync that is under way. Accepts NULL. */
 void ledger_topic_interrupt(struct ledger_topic *it);
 

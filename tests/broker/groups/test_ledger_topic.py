@@ -349,6 +349,9 @@ def test_sql_sends_nothing_to_the_topic(machines):
 def test_a_mistyped_name_harms_no_ledger(machines):
     machine = machines.deliver(machines.new())
     refused(machines.new(**{"ledger.topic": f"{machines.pages}x"}), 77, "check the topic's name")
+    for words in ["mend"], ["restart-from-beginning"], ["mend", "--yes"]:
+        assert "check the topic's name" in recover(*words, machines.all[-1].file).complaint
+    assert "check the topic's name" not in recover("mend", machine.file).complaint
     machine.settings["ledger.topic"] = f"{machines.pages}y"
     assert machine.run("--until-end") == 0
     machine.settings["ledger.topic"] = machines.pages
