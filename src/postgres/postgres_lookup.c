@@ -39,6 +39,16 @@ bool postgres_lookup_may_read(struct postgres *postgres, const struct table_def 
     return ok;
 }
 
+bool postgres_lookup_any(struct postgres *postgres, const struct table_def *def,
+                         const char *condition, bool *has_out, struct err *err)
+{
+    bool ok = postgres_run(
+        postgres, mem_print("SELECT EXISTS (SELECT FROM %s WHERE %s)", def->name, condition), err);
+
+    *has_out = ok && postgres_is_true(postgres, 0, 0);
+    return ok;
+}
+
 /* ---- the parameter ---- */
 
 /* Invalid UTF-8 stays, so that PostgreSQL refuses it as it would in a write. */

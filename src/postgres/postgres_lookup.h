@@ -41,6 +41,10 @@ struct lookup_row {
 MUST_CHECK bool postgres_lookup_may_read(struct postgres *postgres, const struct table_def *def,
                                          bool *may_out, struct err *err);
 
+/* *has_out: some row meets the condition, which is SQL. */
+MUST_CHECK bool postgres_lookup_any(struct postgres *postgres, const struct table_def *def,
+                                    const char *condition, bool *has_out, struct err *err);
+
 /* Answers the rows, which all have the same `key`. There is at least one. The caller frees the
  * answers' texts, also after an error. */
 MUST_CHECK bool postgres_lookup(struct postgres *postgres, const struct table_def *def,

@@ -29,7 +29,6 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 static const struct command_line_usage USAGE = {
     .doc =
@@ -245,12 +244,6 @@ static bool accept_shared_inputs(struct survey *survey, struct err *err)
 
 /* ---- the database ---- */
 
-static bool is_other_topic(const struct ledger_input *one, const struct ledger_input *other)
-{
-    return one->topic_id[0] != '\0' && other->topic_id[0] != '\0' &&
-           strcmp(one->topic_id, other->topic_id) != 0;
-}
-
 /* From where the database has each input to where the ledger has it. If it is from before a
  * `forget`, its rows are as they were then. ERR_DECISION: as old_rows_check. */
 static bool count_rows(struct survey *survey, struct err *err)
@@ -263,7 +256,7 @@ static bool count_rows(struct survey *survey, struct err *err)
         const struct ledger_input *input = &survey->inputs.items[i];
         int64_t at = ledger_inputs_find(&then, input->topic, input->partition);
         int64_t from = at >= 0 ? then.items[at].next_offset : input->began_offset;
-        bool is_forgotten = at >= 0 && is_other_topic(&then.items[at], input);
+        bool is_forgotten = at >= 0 && ledger_input_is_other_topic(&then.items[at], input);
         struct ledger_beginning began;
 
         ok = ledger_input_began(survey->ledger, input, &began, err) &&

@@ -1,16 +1,13 @@
 #include "recover/old_rows.h"
 
-#include "base/mem.h"
 #include "ledger/ledger_scratch.h"
 #include "parts/stage/pipeline.h"
 #include "sql/filled_tables.h"
+#include "table/old_offsets.h"
 #include "table/target.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
-#include <strings.h>
 
 enum { DATABASE_PATIENCE_MS = 10000 };
 
@@ -22,49 +19,6 @@ struct old_rows {
     char *where; /* SQL: the row may have an offset of the old topic */
     bool compares_offsets;
 };
-
-/* What the table does with kafka_offset, from the least harmful use on. */
-enum offset_use {
-    OFFSET_UNUSED,
-    OFFSET_FOR_RETRY,   /* the table has a key, so a retry compares it */
-    OFFSET_IN_WIDE_KEY, /* with other columns, which may tell the two topics apart */
-    OFFSET_IS_VERSION,
-    OFFSET_WITH_TOPIC, /* a unique key has only it, kafka_topic and perhaps kafka_partition */
-    OFFSET_WITHOUT_TOPIC,
-};
-
-static enum offset_use key_use(const struct table_def *def, const struct table_key *key)
-{
-    size_t counts[COLUMN_SOURCES] = {0};
-
-    for (size_t i = 0; i < key->count; i++) {
-        counts[def->columns[key->columns[i]].source]++;
-    }
-    if (counts[FROM_OFFSET] == 0) {
-        return OFFSET_FOR_RETRY;
-    }
-    if (counts[FROM_TOPIC] + counts[FROM_PARTITION] + counts[FROM_OFFSET] < key->count) {
-        return OFFSET_IN_WIDE_KEY;
-    }
-    return counts[FROM_TOPIC] > 0 ? OFFSET_WITH_TOPIC : OFFSET_WITHOUT_TOPIC;
-}
-
-static enum offset_use table_use(const struct table_def *def, const char *version)
-{
-    const struct column *offset = def == NULL ? NULL : def->parts[FROM_OFFSET];
-    enum offset_use use = OFFSET_UNUSED;
-
-    for (size_t i = 0; offset != NULL && i < def->key_count; i++) {
-        enum offset_use one = key_use(def, &def->keys[i]);
-
-        use = one > use ? one : use;
-    }
-    if (use != OFFSET_UNUSED && use < OFFSET_IS_VERSION && version != NULL &&
-        strcasecmp(version, offset->name) == 0) {
-        return OFFSET_IS_VERSION;
-    }
-    return use;
-}
 
 static bool old_rows_exist(const struct old_rows *rows, bool *exist_out, struct err *err)
 {
@@ -85,25 +39,9 @@ static void old_rows_tell(const struct old_rows *rows, enum offset_use use, stru
 {
     const struct table_def *def = rows->target->def;
     const char *offset = def->parts[FROM_OFFSET]->sql_name;
-    const struct column *topic = def->parts[FROM_TOPIC];
 
-    if (use == OFFSET_WITH_TOPIC && topic != NULL) {
-        err_set(harm, ERR_DECISION, 0,
-                "a unique key of the table %s has kafka_offset, so the new topic's records would "
-                "overwrite the old one's rows. First give those another topic name: "
-                "UPDATE %s SET %s = '%s@%" PRId64 "' WHERE %s = '%s';",
-                def->name, def->name, topic->sql_name, rows->topic, survey_wall_ms() / 1000,
-                topic->sql_name, rows->topic);
-    } else if (use == OFFSET_WITHOUT_TOPIC) {
-        err_set(harm, ERR_DECISION, 0,
-                "a unique key of the table %s has kafka_offset, so the new topic's records would "
-                "overwrite the old one's rows. First set output.table to a new table",
-                def->name);
-    } else if (use == OFFSET_IS_VERSION) {
-        err_set(harm, ERR_DECISION, 0,
-                "kafka_offset is the version of the table %s, so the new topic's records would be "
-                "dropped as older than their rows. First reset it: UPDATE %s SET %s = -1 WHERE %s;",
-                def->name, def->name, offset, rows->where);
+    if (use >= OFFSET_IS_VERSION) {
+        (void)old_offsets_refuse(def, use, rows->topic, survey_wall_ms(), harm);
     } else if (use == OFFSET_IN_WIDE_KEY) {
         fprintf(stderr,
                 "warning: a unique key of the table %s has kafka_offset. A record of the new topic "
@@ -123,9 +61,7 @@ static bool old_rows_judge(struct old_rows *rows, struct err *harm, struct err *
 {
     const struct table_def *def = rows->target->def;
     const struct config *config = rows->survey->config;
-    const enum offset_use use = table_use(def, config->table.version);
-    const struct column *topic;
-    const char *offset;
+    const enum offset_use use = old_offsets_use(def, config->table.version);
     bool exist = false;
 
     if (use == OFFSET_UNUSED) {
@@ -144,11 +80,7 @@ static bool old_rows_judge(struct old_rows *rows, struct err *harm, struct err *
                 rows->topic, def->name);
         rows->survey->answer.lost.is_unknown = true;
     }
-    topic = use == OFFSET_WITHOUT_TOPIC ? NULL : def->parts[FROM_TOPIC];
-    offset = def->parts[FROM_OFFSET]->sql_name;
-    rows->where = topic == NULL
-                      ? mem_print("%s >= 0", offset)
-                      : mem_print("%s = '%s' AND %s >= 0", topic->sql_name, rows->topic, offset);
+    rows->where = old_offsets_condition(def, use, rows->topic);
     if (!old_rows_exist(rows, &exist, err)) {
         return false;
     }

@@ -1,6 +1,5 @@
-/* Rows that output.table has made of a topic that was deleted and created again. The new topic has
- * the same offsets. So a table that finds or orders its rows by kafka_offset mixes the two up.
- * Main thread. */
+/* Looks for rows that output.table has made of a topic that was deleted and created again
+ * (table/old_offsets.h). Main thread. */
 #ifndef OLD_ROWS_H
 #define OLD_ROWS_H
 

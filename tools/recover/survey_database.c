@@ -3,6 +3,7 @@
 
 #include "base/advice.h"
 #include "ledger/ledger_database.h"
+#include "ledger/ledger_edit.h"
 #include "ledger/ledger_retry.h"
 #include "ledger/ledger_scratch.h"
 #include "parts/stage/pipeline.h"
@@ -146,11 +147,20 @@ static bool follow_known_input(struct survey *survey, struct survey_partition *p
 }
 
 /* The database has no row of the partition, so it begins where it did. */
-static void follow_new_input(const struct survey *survey, struct survey_partition *partition)
+static bool follow_new_input(struct survey *survey, struct survey_partition *partition,
+                             struct err *err)
 {
     bool is_marked =
         partition->input == NULL && partition->mark.ours && partition->mark.offset >= 0;
+    struct ledger_beginning began = {0};
 
+    if (partition->input != NULL && survey->database.verdict == ROWS_BEHIND &&
+        !ledger_input_began(survey->ledger, partition->input, &began, err)) {
+        return false;
+    }
+    if (began.after_batch > survey->database.found.written.batch) {
+        return follow_forgotten_input(survey, partition, err);
+    }
     if (is_marked && partition->mark.text.batch <= survey->database.found.written.batch) {
         partition->began = partition->mark.offset;
     }
@@ -162,6 +172,7 @@ static void follow_new_input(const struct survey *survey, struct survey_partitio
                 "goes back to the first record there, at offset %" PRId64 ".\n",
                 partition->topic, (int)partition->partition, partition->to);
     }
+    return true;
 }
 
 bool survey_follow_database(struct survey *survey, struct err *err)
@@ -176,11 +187,8 @@ bool survey_follow_database(struct survey *survey, struct err *err)
         int64_t at = ledger_inputs_find(&then, partition->topic, partition->partition);
 
         partition->began = partition->input == NULL ? -1 : partition->input->began_offset;
-        if (at >= 0) {
-            ok = follow_known_input(survey, partition, &then.items[at], err);
-        } else {
-            follow_new_input(survey, partition);
-        }
+        ok = at >= 0 ? follow_known_input(survey, partition, &then.items[at], err)
+                     : follow_new_input(survey, partition, err);
     }
     ledger_inputs_deinit(&then);
     return ok;

@@ -153,7 +153,8 @@ static bool database_on_connect(struct database *database, struct err *err)
         return false;
     }
     return database->is_shared ? postgres_offset_make_tables(postgres, err)
-                               : postgres_job_terminate_old(postgres, job, &database->begun, err);
+                               : postgres_job_terminate_old(postgres, job, &database->begun, err) &&
+                                     database_check_old_rows(database, &found, err);
 }
 
 static bool database_connect(struct database *database, struct err *err)

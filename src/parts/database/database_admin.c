@@ -327,12 +327,7 @@ bool database_admin_may_read(struct database_admin *admin, const struct table_de
 bool database_admin_has_rows(struct database_admin *admin, const struct table_def *def,
                              const char *where, bool *has_out, struct err *err)
 {
-    bool ok =
-        postgres_run(admin->postgres,
-                     mem_print("SELECT EXISTS (SELECT FROM %s WHERE %s)", def->name, where), err);
-
-    *has_out = ok && postgres_is_true(admin->postgres, 0, 0);
-    return ok;
+    return postgres_lookup_any(admin->postgres, def, where, has_out, err);
 }
 
 bool database_admin_find_ahead(struct database_admin *admin, const struct target *target,

@@ -120,6 +120,13 @@ MUST_CHECK bool database_list_tables(struct database *database, char **json_out,
  * another job has already filled one with the records that come next. Does each only once. */
 MUST_CHECK bool database_meet_other_jobs(struct database *database, struct err *err);
 
+/* ---- database_old_rows.c ---- */
+
+/* On a new connection of a job that runs alone. `found`: its row. ERR_DECISION: the records of a
+ * recreated input would overwrite the old topic's rows, or be dropped as older. */
+MUST_CHECK bool database_check_old_rows(struct database *database, struct postgres_job *found,
+                                        struct err *err);
+
 /* ---- database_rows.c ---- */
 
 /* In the batch's transaction: writes its rows. `refused` is as database_refused_init has left it,

@@ -378,6 +378,41 @@ def test_no_command_lets_the_new_topic_overwrite_the_rows_of_a_restored_database
     day.assert_each_once(but=range(60, 74 if command == ["accept-loss"] else 70))
 
 
+@pytest.mark.parametrize("is_running", [False, True], ids=["stopped", "running"])
+def test_the_job_keeps_the_old_rows_of_a_database_that_was_restored_before_its_next_batch(new_day, is_running):
+    """The database lacks only the UPDATE that forget had asked for."""
+    day = new_day("postgres-by-offset")
+    deliver(day, 30)
+    day.back_up()
+    day.recreate_input()
+    Operator(day).recover()
+    if is_running:
+        day.service.start()
+        day.database.await_rows(f"SELECT count(*) FROM pg_stat_activity WHERE application_name = '{day.name}' "
+                                "AND state = 'idle' AND state_change < now() - interval '1 s'", [(1,)])
+        day.service.signal(signal.SIGSTOP)      # the restore takes the database away for a moment
+    day.restore_database()
+    day.send(10)
+    if is_running:
+        day.service.signal(signal.SIGCONT)
+    assert (day.service.wait() if is_running else day.run()) == 77, day.told()
+    day.run_sql(re.search(r"was recreated: a unique key .* (UPDATE .*;)", day.service.log())[1])
+    day.must_run()
+    day.assert_each_once()
+
+
+def test_rewind_tells_of_a_forgotten_topic_that_an_empty_database_never_had(new_day):
+    day = new_day("postgres")
+    day.must_run()
+    day.back_up()
+    deliver(day, 30)
+    day.recreate_input()
+    do(day, "forget", "--input", day.input)
+    deliver(day, 50)
+    day.restore_database()
+    assert counts(day, "rewind", "--to-batch", 1)[0] is None
+
+
 def test_a_rebuilt_ledger_does_not_count_from_the_offsets_of_a_forgotten_topic(new_day):
     """Only the topic's id tells it that the restored database has the old topic's offsets."""
     day = new_day("postgres")
