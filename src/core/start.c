@@ -142,6 +142,11 @@ static bool ask(struct job *job, struct err *err)
         return false;
     }
     log_debug("start: the mark is judged");
+    /* O4, the missing mark. The outputs are asked only once, before the mark is written again. */
+    if (topics->keeper == &KEEPER_GROUP && job->recovery.lacks_marks &&
+        job->active.phase == PHASE_IDLE && !stage_name_earlier_topics(job, err)) {
+        return false;
+    }
     topic_sides_step(&topics->metadata, METADATA_WAIT_MS);
     log_debug("start: topic ids and configurations were asked for");
     return failpoint("start-after-ask", err);

@@ -115,6 +115,12 @@ void stage_begin_next(struct job *job);
 /* As if it had never been planned. */
 void stage_drop_next(struct job *job);
 
+/* ── stage_outputs.c ─────────────────────────────────────────────────────────────────────────── */
+
+/* At start: the job learns of SQL's outputs before a row names them. These are the default topic
+ * and those that the ledger knows. */
+MUST_CHECK bool stage_name_earlier_topics(struct job *job, struct err *err);
+
 /* ── stage_recovery.c ────────────────────────────────────────────────────────────────────────── */
 
 /* At start: the staged batch's outbox, from the ledger. The outputs must be arranged. */

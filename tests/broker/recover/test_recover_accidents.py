@@ -50,6 +50,39 @@ def do(day, *command):
 # ── an outdated ledger ──
 
 
+@pytest.mark.parametrize("harm", ["restore_ledger", "lose_ledger"])
+@pytest.mark.parametrize("kind", ["transactional-sql", "topic-sql"])
+def test_the_outputs_of_transactional_sql_tell_of_a_newer_ledger_if_the_group_is_gone(new_day, kind, harm):
+    day = new_day(kind)
+    deliver(day, 30)
+    day.back_up()
+    deliver(day, 40)
+    day.delete_group()
+    getattr(day, harm)()
+    if day.ledger_topic:
+        day.delete_ledger_topic()
+    assert day.run() == 77, day.told()
+    day.send(10)
+    assert day.run() == 77 and len(day.got()) == 70, day.told()     # the first start has written no mark
+    Operator(day).recover()
+    day.assert_as_announced()
+
+
+@pytest.mark.parametrize("harm", ["none", "deleted", "recreated"])
+def test_an_output_that_the_sql_no_longer_uses_stops_no_job_whose_group_is_gone(new_day, harm):
+    day = new_day("transactional-sql")
+    deliver(day, 30)
+    day.service.settings["pipeline.sql"].write_text(f"INSERT INTO output (topic, value) SELECT '{day.output}2', value FROM batch;")
+    day.topics("create_topics", topics={f"{day.output}2": {"partitions": 1}})
+    day.delete_group()
+    if harm == "deleted":
+        day.topics("delete_topics", topics=[day.output])
+        day.output += "2"
+    elif harm == "recreated":
+        day.recreate_output()
+    deliver(day, 10)
+
+
 def outdate(day):
     """The ledger lacks the second 40 of 80 records."""
     deliver(day, 40)
