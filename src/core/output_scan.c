@@ -62,9 +62,9 @@ void output_scan_add(struct output_scan *scan, size_t output, int64_t from, int6
 
 /* ---- what a record found means ---- */
 
-static bool refuse(const struct recovery *recovery, enum found found,
-                   const struct provenance *provenance, const struct range_span *span,
-                   int64_t offset, struct err *err)
+bool output_scan_refuse(const struct recovery *recovery, enum found found,
+                        const struct provenance *provenance, const struct range_span *span,
+                        int64_t offset, struct err *err)
 {
     const struct config *config = recovery->runtime->config;
     const bool has_tables = ownership_has_tables(config);
@@ -330,10 +330,10 @@ static bool on_found(void *arg, size_t span_index, const rd_kafka_message_t *mes
             seen->has_others = true;
             return true;
         }
-        return refuse(scan->recovery, found, &provenance, span, message->offset, err);
+        return output_scan_refuse(scan->recovery, found, &provenance, span, message->offset, err);
     case FOUND_AHEAD:
     case FOUND_COPY:
-        return refuse(scan->recovery, found, &provenance, span, message->offset, err);
+        return output_scan_refuse(scan->recovery, found, &provenance, span, message->offset, err);
     }
     return false;
 }

@@ -134,7 +134,15 @@ static bool ask(struct job *job, struct err *err)
         !database_before_joining(job->database, err)) {
         return false;
     }
-    if (!topics->keeper->check(&job->recovery, err) || !fill_ledger_topic(job, err)) {
+    if (!topics->keeper->check(&job->recovery, err)) {
+        return false;
+    }
+    /* A batch in doubt names its outputs, and its recovery reads them. */
+    if (topics->keeper == &KEEPER_GROUP && job->recovery.lacks_marks &&
+        job->active.phase == PHASE_IDLE && !stage_read_earlier_outputs(job, err)) {
+        return false;
+    }
+    if (!fill_ledger_topic(job, err)) {
         return false;
     }
     if (job->recovery.was_member && job->database != NULL &&
@@ -142,11 +150,6 @@ static bool ask(struct job *job, struct err *err)
         return false;
     }
     log_debug("start: the mark is judged");
-    /* O4, the missing mark. The outputs are asked only once, before the mark is written again. */
-    if (topics->keeper == &KEEPER_GROUP && job->recovery.lacks_marks &&
-        job->active.phase == PHASE_IDLE && !stage_name_earlier_topics(job, err)) {
-        return false;
-    }
     topic_sides_step(&topics->metadata, METADATA_WAIT_MS);
     log_debug("start: topic ids and configurations were asked for");
     return failpoint("start-after-ask", err);

@@ -43,7 +43,10 @@ bool postgres_lookup_any(struct postgres *postgres, const struct table_def *def,
                          const char *condition, bool *has_out, struct err *err)
 {
     bool ok = postgres_run(
-        postgres, mem_print("SELECT EXISTS (SELECT FROM %s WHERE %s)", def->name, condition), err);
+        postgres,
+        mem_print("SET LOCAL statement_timeout = 0; SELECT EXISTS (SELECT FROM %s WHERE %s)",
+                  def->name, condition),
+        err);
 
     *has_out = ok && postgres_is_true(postgres, 0, 0);
     return ok;

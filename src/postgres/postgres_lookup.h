@@ -41,7 +41,8 @@ struct lookup_row {
 MUST_CHECK bool postgres_lookup_may_read(struct postgres *postgres, const struct table_def *def,
                                          bool *may_out, struct err *err);
 
-/* *has_out: some row meets the condition, which is SQL. */
+/* *has_out: some row meets the condition, which is SQL. That may read the whole table, so it
+ * has no time limit. Outside a transaction. */
 MUST_CHECK bool postgres_lookup_any(struct postgres *postgres, const struct table_def *def,
                                     const char *condition, bool *has_out, struct err *err);
 

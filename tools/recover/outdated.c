@@ -9,6 +9,7 @@
 #include "base/advice.h"
 #include "base/mem.h"
 #include "core/output_scan.h"
+#include "ledger/ledger_edit.h"
 #include "protocol/verdicts.h"
 #include "recover/evidence_scan.h"
 
@@ -206,6 +207,7 @@ static bool inquiry_ask_outputs(struct inquiry *inquiry, struct err *err)
     struct definition definition = {0};
     enum outdated_verdict verdict;
     struct err why;
+    bool is_unused;
     bool is_read;
 
     inquiry->scan = (struct evidence_scan){
@@ -224,12 +226,14 @@ static bool inquiry_ask_outputs(struct inquiry *inquiry, struct err *err)
         }
         return true;
     }
-    if (!outdated_judge(survey, evidence, &verdict, err)) {
+    if (!outdated_judge(survey, evidence, &verdict, err) ||
+        !ledger_is_unused(survey->ledger, &is_unused, err)) {
         return false;
     }
-    /* After restart-from-beginning, a new ledger has taken the outputs over. */
+    /* After restart-from-beginning, a new ledger has taken the outputs over. One whose first start
+     * was refused may know no input, and so lack no mark. */
     if (inquiry->scan.stranger[0] != '\0' && ledger_identity(survey->ledger)->batch == 0 &&
-        !inquiry->has_marks) {
+        (!inquiry->has_marks || (is_unused && survey->inputs.count == 0))) {
         inquiry->found->is_of_other_ledger = inquiry->found->is_uncounted = true;
         verdict = OUTDATED_STALE;
     }

@@ -3,6 +3,8 @@
  * check. So the job looks at the rows itself while oncesink_job has the old topic's id. */
 #include "parts/database/database_internal.h"
 
+#include "base/log.h"
+#include "config/config_inputs.h"
 #include "parts/database/database_columns.h"
 #include "postgres/postgres_lookup.h"
 #include "table/old_offsets.h"
@@ -48,6 +50,12 @@ static bool old_rows_check_topic(struct database *database, const struct postgre
     condition = old_offsets_condition(target->def, use, topic);
     ok = old_rows_exist(database, found, target->def, condition, &exist, err);
     free(condition);
+    if (!ok &&
+        (err->kind == ERR_DECISION || err->kind == ERR_CONTENT || err->kind == ERR_SETTINGS)) {
+        log_warning("input '%s' was recreated, and the old rows of %s can't be checked: %s", topic,
+                    target->def->name, err->text);
+        return true;
+    }
     if (!ok || !exist) {
         return ok;
     }
@@ -72,7 +80,8 @@ bool database_check_old_rows(struct database *database, struct postgres_job *fou
         const struct ledger_input *input = &now.items[i];
         const int64_t at = input->partition == 0 ? ledger_inputs_find(&then, input->topic, 0) : -1;
 
-        ok = at < 0 || !ledger_input_is_other_topic(&then.items[at], input) ||
+        ok = at < 0 || !config_inputs_has(runtime->config, input->topic) ||
+             !ledger_input_is_other_topic(&then.items[at], input) ||
              old_rows_check_topic(database, found, input->topic, err);
     }
     ledger_inputs_deinit(&now);

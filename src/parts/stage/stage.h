@@ -115,11 +115,11 @@ void stage_begin_next(struct job *job);
 /* As if it had never been planned. */
 void stage_drop_next(struct job *job);
 
-/* ── stage_outputs.c ─────────────────────────────────────────────────────────────────────────── */
+/* ── stage_earlier.c ─────────────────────────────────────────────────────────────────────────── */
 
-/* At start: the job learns of SQL's outputs before a row names them. These are the default topic
- * and those that the ledger knows. */
-MUST_CHECK bool stage_name_earlier_topics(struct job *job, struct err *err);
+/* At the start of a transactional job without marks. ERR_DECISION: the topics that its SQL has
+ * written to show a newer ledger, or another one. */
+MUST_CHECK bool stage_read_earlier_outputs(struct job *job, struct err *err);
 
 /* ── stage_recovery.c ────────────────────────────────────────────────────────────────────────── */
 

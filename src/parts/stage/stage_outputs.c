@@ -11,12 +11,10 @@
 #include "config/config_tools.h"
 #include "core/topics_outputs.h"
 #include "kafka/route.h"
-#include "parts/stage/pipeline.h"
 #include "parts/topic_pause/topic_pause.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 static int32_t partition_of(struct staging *staging, const struct outbox_record *record,
                             int32_t count)
@@ -153,92 +151,4 @@ bool staging_learn_topics(struct staging *staging, struct err *err)
     }
     definition_take_outputs(&job->active.plan.definition, &job->topics.definition);
     return true;
-}
-
-/* ---- topics that rows may have named in an earlier process ---- */
-
-static struct strlist list_earlier(const struct config *config, const struct ledger_outputs *rows)
-{
-    struct strlist names = {0};
-    char *by_default = pipeline_default_topic(config);
-
-    if (by_default != NULL) {
-        strlist_add(&names, by_default);
-    }
-    for (size_t i = 0; i < rows->count; i++) {
-        if (!strlist_has(&names, rows->items[i].topic)) {
-            strlist_add(&names, mem_text(rows->items[i].topic));
-        }
-    }
-    return names;
-}
-
-/* Today's SQL may not need the topic. So one that would stop the job waits until a row names it. */
-static bool is_usable(const struct config *config, const struct ledger_outputs *rows,
-                      const struct topic_info *info)
-{
-    struct err ignored;
-    bool is = info->partitions > 0 &&
-              (!info->rights_known || (info->may_read && info->may_write)) &&
-              !config_inputs_has(config, info->topic) &&
-              config_inputs_check_output(config, info->topic, &ignored);
-
-    for (size_t i = 0; is && i < rows->count; i++) {
-        const struct ledger_output *row = &rows->items[i];
-
-        is = strcmp(row->topic, info->topic) != 0 || row->topic_id[0] == '\0' ||
-             info->topic_id[0] == '\0' || strcmp(row->topic_id, info->topic_id) == 0;
-    }
-    return is;
-}
-
-static bool find_usable(struct runtime *runtime, const struct ledger_outputs *rows,
-                        struct strlist *usable, struct err *err)
-{
-    const struct patience patience = loop_patience(&runtime->loop, -1);
-    struct strlist names = list_earlier(runtime->config, rows);
-    struct topic_metadata *metadata;
-    bool ok;
-
-    if (names.count == 0) {
-        return true;
-    }
-    metadata = topic_metadata_new(runtime->admin[SIDE_OUTPUTS], (const char *const *)names.items,
-                                  names.count);
-    topic_metadata_note_hidden(metadata);
-    ok = topic_metadata_refresh(metadata, &patience, err);
-    if (ok) {
-        topic_metadata_ask_ids(metadata);
-        topic_metadata_step(metadata, METADATA_WAIT_MS);
-    }
-    for (size_t i = 0; ok && i < names.count; i++) {
-        if (is_usable(runtime->config, rows, topic_metadata_find(metadata, names.items[i]))) {
-            strlist_add(usable, mem_text(names.items[i]));
-        }
-    }
-    topic_metadata_free(metadata);
-    strlist_deinit(&names);
-    return ok;
-}
-
-bool stage_name_earlier_topics(struct job *job, struct err *err)
-{
-    struct ledger_outputs rows;
-    struct strlist usable = {0};
-    bool ok;
-
-    if (job->pipeline == NULL || !pipeline_sends(job->pipeline)) {
-        return true;
-    }
-    if (!ledger_outputs_load(job->runtime.ledger, &rows, err)) {
-        return false;
-    }
-    ok = find_usable(&job->runtime, &rows, &usable, err);
-    if (ok && usable.count > 0) {
-        staging_name_topics(&job->topics, &usable);
-        ok = topics_wait(&job->topics, err);
-    }
-    strlist_deinit(&usable);
-    ledger_outputs_deinit(&rows);
-    return ok;
 }

@@ -68,18 +68,19 @@ def test_the_outputs_of_transactional_sql_tell_of_a_newer_ledger_if_the_group_is
     day.assert_as_announced()
 
 
-@pytest.mark.parametrize("harm", ["none", "deleted", "recreated"])
-def test_an_output_that_the_sql_no_longer_uses_stops_no_job_whose_group_is_gone(new_day, harm):
+@pytest.mark.parametrize("has_ledger", [True, False], ids=["same-ledger", "new-ledger"])
+def test_an_output_that_the_sql_no_longer_uses_stops_no_job_whose_group_is_gone(new_day, has_ledger):
     day = new_day("transactional-sql")
     deliver(day, 30)
     day.service.settings["pipeline.sql"].write_text(f"INSERT INTO output (topic, value) SELECT '{day.output}2', value FROM batch;")
     day.topics("create_topics", topics={f"{day.output}2": {"partitions": 1}})
+    if not has_ledger:
+        day.lose_ledger()
     day.delete_group()
-    if harm == "deleted":
-        day.topics("delete_topics", topics=[day.output])
-        day.output += "2"
-    elif harm == "recreated":
-        day.recreate_output()
+    deliver(day, 10)
+    assert ("has records of another ledger of this job" in day.warnings) != has_ledger
+    day.recreate_output()
+    day.delete_group()
     deliver(day, 10)
 
 
@@ -432,6 +433,22 @@ def test_the_job_keeps_the_old_rows_of_a_database_that_was_restored_before_its_n
     day.run_sql(re.search(r"was recreated: a unique key .* (UPDATE .*;)", day.service.log())[1])
     day.must_run()
     day.assert_each_once()
+
+
+def test_the_look_for_old_rows_has_no_time_limit(new_day):
+    """It may read a large table whole. A lock stands for that."""
+    day = new_day("postgres-by-offset")
+    deliver(day, 30)
+    day.recreate_input()
+    day.run_sql("UPDATE t SET kafka_topic = 'old'")
+    do(day, "forget", "--input", day.input)
+    day.database.run(f'ALTER DATABASE "{day.name}" SET statement_timeout = 2000')
+    with day.database.holding("LOCK TABLE t"):
+        day.service.start()
+        day.database.await_rows("SELECT count(*) FROM pg_stat_activity WHERE query LIKE '%SELECT EXISTS (SELECT FROM t %' "
+                                "AND state = 'active' AND query_start < now() - interval '3 s'", [(1,)])
+    day.service.stop()
+    deliver(day, 10)
 
 
 def test_rewind_tells_of_a_forgotten_topic_that_an_empty_database_never_had(new_day):
