@@ -3,7 +3,7 @@
  * the start reads the topics that rows may have named: the default one, and those of the ledger.
  *
  * Today's SQL may need none of them. So they don't become outputs here, and one that is missing or
- * can't be read stops nothing. */
+ * forbidden stops nothing. */
 #include "parts/stage/stage_internal.h"
 
 #include "base/log.h"
@@ -44,16 +44,12 @@ static void earlier_list_topics(struct earlier *it)
 static int64_t earlier_place(const struct earlier *it, const struct topic_info *info,
                              int32_t partition)
 {
-    for (size_t i = 0; i < it->rows.count; i++) {
-        const struct ledger_output *row = &it->rows.items[i];
+    const int64_t at = ledger_outputs_find(&it->rows, info->topic, partition);
+    const char *id = at < 0 ? "" : it->rows.items[at].topic_id;
+    const bool is_recreated =
+        id[0] != '\0' && info->topic_id[0] != '\0' && strcmp(id, info->topic_id) != 0;
 
-        if (row->partition == partition && strcmp(row->topic, info->topic) == 0 &&
-            (row->topic_id[0] == '\0' || info->topic_id[0] == '\0' ||
-             strcmp(row->topic_id, info->topic_id) == 0)) {
-            return row->next_offset;
-        }
-    }
-    return -1;
+    return at < 0 || is_recreated ? -1 : it->rows.items[at].next_offset;
 }
 
 static void earlier_warn(const char *topic, const char *why)
