@@ -174,6 +174,16 @@ bool last_copies_prove(struct last_copies *copies, const struct config *config, 
     return ok;
 }
 
+bool last_copies_end_at(const struct copied_input *input, int64_t offset)
+{
+    for (size_t i = 0; i < input->count; i++) {
+        if (input->copies[i].offset + 1 == offset) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool last_copies_refuse(const struct copied_input *input, struct err *err)
 {
     return err_set(

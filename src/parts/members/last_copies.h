@@ -51,6 +51,9 @@ MUST_CHECK bool last_copies_prove(struct last_copies *copies, const struct confi
                                   rd_kafka_t *admin, const struct patience *patience,
                                   struct err *err);
 
+/* One of the input's last copies is of the record just before `offset`. */
+bool last_copies_end_at(const struct copied_input *input, int64_t offset);
+
 /* ERR_DECISION in words, for COPIES_OTHER. Returns false. */
 bool last_copies_refuse(const struct copied_input *input, struct err *err);
 

@@ -1,0 +1,132 @@
+"""A job commits its marks just after its input was recreated, and then its ledger is lost (I4, this topic's offset).
+
+The marks have the old topic's offsets. If reconcile or rebuild believes one, the job skips the new topic's records.
+"""
+
+import signal
+
+import pytest
+
+from accidents import COMMAND, Day, Operator
+from shared_sql import group_offsets
+from trouble import await_true
+
+DOUBT = "Nothing proves that the group's offsets are of today's"
+HARMS = {"restore_ledger": "reconcile", "lose_ledger": "rebuild"}
+
+
+@pytest.fixture
+def new_day(topics, tmp_path, name):
+    days = []
+
+    def make(kind):
+        day = Day(topics, None, tmp_path, name, kind, partitions=3, settings={"on.bad.record": "set-aside"})
+        days.append(day)
+        day.send(30)
+        day.must_run()
+        day.back_up()
+        return day
+    yield make
+    for day in days:
+        day.close()
+
+
+def recreate_before_the_marks(day):
+    """The job has sent one more batch, of all unread records."""
+    step = "mark-before" if day.isolation == "read_uncommitted" else "transaction-before-offsets"
+    day.start("--until-end", failpoint=f"{step}:stop")
+    day.service.await_log("failpoint")
+    day.topics("delete_topics", topics=[day.input])
+    await_true("Kafka has deleted the marks", lambda: not group_offsets(day.topics, day.service))
+    day.topics("create_topics", topics={day.input: {"partitions": day.partitions}})
+    day.service.signal(signal.SIGCONT)
+    day.finish()
+    await_true("the marks are there", lambda: len(group_offsets(day.topics, day.service)) == day.partitions)
+
+
+def harm_and_mend(day, harm):
+    """What the command warns of."""
+    getattr(day, harm)()
+    done = day.tool(HARMS[harm], "--yes")
+    assert done.code == 0, day.told()
+    return done.complaint
+
+
+@pytest.mark.parametrize("harm", HARMS)
+@pytest.mark.parametrize("count", [9, 200], ids=["shorter", "longer"])
+@pytest.mark.parametrize("kind", ["mirror", "transactional"])
+def test_a_dead_letter_does_not_hide_the_old_topic(new_day, kind, count, harm):
+    """The partition has two last copies: one in the output, and a lower one in the error topic."""
+    day = new_day(kind)
+    day.send_bad()
+    day.send(30)
+    recreate_before_the_marks(day)
+    day.send(count)
+    harm_and_mend(day, harm)
+    assert Operator(day, habit="log").recover().done == [f"forget --input {day.input}"]
+    day.assert_each_once()
+
+
+@pytest.mark.parametrize("harm", HARMS)
+def test_nor_do_the_copies_in_several_output_partitions(new_day, harm):
+    day = new_day("by-key")
+    day.send(30)
+    recreate_before_the_marks(day)
+    day.send(200)
+    harm_and_mend(day, harm)
+    Operator(day).recover()
+    day.assert_each_once()
+
+
+@pytest.mark.parametrize("harm", HARMS)
+def test_one_partition_tells_for_another_whose_copies_have_expired(new_day, harm):
+    day = new_day("transactional")
+    day.send(30)
+    recreate_before_the_marks(day)
+    day.aged = {n for n in day.got_at_last() if n % day.partitions == 0}
+    day.topics("delete_records", before={day.output: {0: -1}})
+    day.send(200)
+    harm_and_mend(day, harm)
+    Operator(day).recover()
+    day.assert_each_once()
+
+
+def test_without_headers_a_shorter_log_tells(new_day):
+    day = new_day("no-headers")
+    day.send(30)
+    recreate_before_the_marks(day)
+    day.send(9)
+    harm_and_mend(day, "restore_ledger")
+    Operator(day).recover()
+    day.assert_each_once()
+
+
+@pytest.mark.parametrize("harm, count", [("restore_ledger", 200), ("lose_ledger", 9)])
+def test_where_nothing_tells_the_warning_has_the_rewind(new_day, harm, count):
+    day = new_day("no-headers")
+    day.send(30)
+    recreate_before_the_marks(day)
+    day.send(count)
+    warned = harm_and_mend(day, harm)
+    assert DOUBT in warned, day.told()
+    assert day.call(f"{COMMAND.search(warned)[0]} --yes").code == 0, day.told()
+    day.must_run()
+    day.assert_each_once()
+
+
+@pytest.mark.parametrize("harm", HARMS)
+@pytest.mark.parametrize("kind", ["mirror", "by-key", "transactional"])
+@pytest.mark.parametrize("count", [0, 1, 200])
+def test_the_marks_after_a_forget_are_of_the_new_topic(new_day, kind, count, harm):
+    """With 0 or 1 new records, partitions still end with copies of the old topic."""
+    day = new_day(kind)
+    day.send_bad()
+    day.send(30)
+    day.must_run()
+    day.recreate_input()
+    day.send(count)
+    Operator(day).recover()
+    assert harm_and_mend(day, harm) == "", day.told()
+    day.send(10)
+    day.must_run()
+    day.assert_each_once()
