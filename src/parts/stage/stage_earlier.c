@@ -25,6 +25,7 @@ struct earlier {
     struct range_span *spans;
     size_t count;
     bool is_first; /* the ledger is new, and nobody has told it to start over */
+    bool has_warned;
 };
 
 static void earlier_list_topics(struct earlier *it)
@@ -104,8 +105,20 @@ static bool earlier_list_partitions(struct earlier *it, const struct patience *p
     return ok;
 }
 
-/* Where the ledger has no place, another ledger's records may be of an earlier life of the job. A
- * new ledger would repeat them, unless the SQL sends its rows elsewhere now. */
+/* Another ledger's records may be of an earlier life of the job, or of a former member. Only a new
+ * ledger surely repeats them, unless the SQL sends its rows elsewhere now. */
+static bool earlier_passes_other(struct earlier *it, size_t span)
+{
+    if (it->is_first && !user_sql_names_topics(it->job->pipeline->sql)) {
+        return false;
+    }
+    if (!it->has_warned && (it->is_first || it->places[span] >= 0)) {
+        earlier_warn(it->spans[span].topic, "has records of another ledger of this job");
+        it->has_warned = true;
+    }
+    return true;
+}
+
 static bool earlier_take(void *arg, size_t span, const rd_kafka_message_t *message, struct err *err)
 {
     struct earlier *it = arg;
@@ -123,15 +136,8 @@ static bool earlier_take(void *arg, size_t span, const rd_kafka_message_t *messa
         return false;
     }
     found = verdict_on_record(&self, &provenance, is_known);
-    if (found == FOUND_OTHER_LEDGER && it->places[span] < 0) {
-        if (!it->is_first) {
-            return true;
-        }
-        if (user_sql_names_topics(it->job->pipeline->sql)) {
-            earlier_warn(it->spans[span].topic, "has records of another ledger of this job");
-            it->is_first = false; /* once is enough */
-            return true;
-        }
+    if (found == FOUND_OTHER_LEDGER && earlier_passes_other(it, span)) {
+        return true;
     }
     return (found != FOUND_OTHER_LEDGER && found != FOUND_AHEAD && found != FOUND_COPY) ||
            output_scan_refuse(&it->job->recovery, found, &provenance, &it->spans[span],

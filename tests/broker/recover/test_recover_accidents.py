@@ -84,6 +84,28 @@ def test_an_output_that_the_sql_no_longer_uses_stops_no_job_whose_group_is_gone(
     deliver(day, 10)
 
 
+def test_the_records_of_a_former_member_stop_no_job_whose_group_is_gone(new_day):
+    """The other member's dead letter lies beyond this ledger's place in the error topic."""
+    day = new_day("shared-sql", members=2, settings={"on.bad.record": "set-aside"})
+    members = day.services
+    try:
+        for member in members:
+            day.services = [member]
+            day.send_bad()
+            deliver(day, 30)
+        day.services = members[:1]
+        deliver(day, 10)
+        for setting in ("group.share", "group.leave.on.stop"):
+            del members[0].settings[setting]
+        deliver(day, 20)
+        day.delete_group()
+        deliver(day, 10)
+        assert "has records of another ledger of this job" in day.warnings, day.told()
+        day.assert_each_once()
+    finally:
+        day.services = members
+
+
 def outdate(day):
     """The ledger lacks the second 40 of 80 records."""
     deliver(day, 40)
