@@ -99,15 +99,21 @@ static bool cancel_retries(struct survey *survey, bool are_harmful, struct err *
 
 static bool begin_anew(struct survey *survey, bool keeps_marks, struct err *err)
 {
-    const struct mark_text mark = survey_mark(survey);
     const bool has_old_offsets = !survey->config->group_share &&
                                  survey->partitions[SIDE_INPUTS].items[0].is_there &&
                                  old_rows_compare_offsets(survey, survey->line.input);
-    bool ok = (!ledger_identity(survey->ledger)->batch_by_mark || keeps_marks ||
-               survey_write_marks(survey, &mark, err)) &&
-              ledger_begin(survey->ledger, err) && moved_inputs_put(survey, err) &&
-              cancel_retries(survey, has_old_offsets, err) &&
-              survey_take_cluster(survey, SIDE_INPUTS, err) && survey_note_answer(survey, err);
+    struct mark_text mark = survey_mark(survey);
+    bool ok;
+
+    /* A reconciled ledger has no transactional batch, but rebuild would believe old marks. */
+    if (!survey->config->group_share && survey->config->delivery == DELIVERY_TRANSACTIONAL) {
+        mark.delivery = DELIVERY_TRANSACTIONAL;
+    }
+    ok = (mark.delivery != DELIVERY_TRANSACTIONAL || keeps_marks ||
+          survey_write_marks(survey, &mark, err)) &&
+         ledger_begin(survey->ledger, err) && moved_inputs_put(survey, err) &&
+         cancel_retries(survey, has_old_offsets, err) &&
+         survey_take_cluster(survey, SIDE_INPUTS, err) && survey_note_answer(survey, err);
     return ledger_finish(survey->ledger, ok, err);
 }
 

@@ -174,14 +174,20 @@ bool last_copies_prove(struct last_copies *copies, const struct config *config, 
     return ok;
 }
 
-bool last_copies_end_at(const struct copied_input *input, int64_t offset)
+/* The proof has passed each copy above input->next, because it was another record's. */
+bool last_copies_have_other_before(const struct copied_input *input, int64_t next)
 {
     for (size_t i = 0; i < input->count; i++) {
-        if (input->copies[i].offset + 1 == offset) {
-            return true;
+        if (input->copies[i].offset + 1 == next) {
+            return next > input->next || input->proof == COPIES_OTHER;
         }
     }
     return false;
+}
+
+bool last_copies_have_other(const struct copied_input *input)
+{
+    return input->count > 0 && last_copies_have_other_before(input, input->copies[0].offset + 1);
 }
 
 bool last_copies_refuse(const struct copied_input *input, struct err *err)

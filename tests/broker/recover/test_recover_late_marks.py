@@ -3,11 +3,13 @@
 The marks have the old topic's offsets. If reconcile or rebuild believes one, the job skips the new topic's records.
 """
 
+import os
 import signal
 
 import pytest
 
-from accidents import COMMAND, Day, Operator
+from accidents import COMMAND, Day, Operator, encoded
+from kafka import Kafka
 from shared_sql import group_offsets
 from trouble import await_true
 
@@ -19,8 +21,8 @@ HARMS = {"restore_ledger": "reconcile", "lose_ledger": "rebuild"}
 def new_day(topics, tmp_path, name):
     days = []
 
-    def make(kind):
-        day = Day(topics, None, tmp_path, name, kind, partitions=3, settings={"on.bad.record": "set-aside"})
+    def make(kind, partitions=3):
+        day = Day(topics, None, tmp_path, name, kind, partitions=partitions, settings={"on.bad.record": "set-aside"})
         days.append(day)
         day.send(30)
         day.must_run()
@@ -101,7 +103,30 @@ def test_without_headers_a_shorter_log_tells(new_day):
     day.assert_each_once()
 
 
-@pytest.mark.parametrize("harm, count", [("restore_ledger", 200), ("lose_ledger", 9)])
+@pytest.mark.parametrize("has_marks", [True, False])
+@pytest.mark.parametrize("gap", ["retention", "marker"])
+def test_nor_does_a_gap_at_the_offset_of_a_lower_copy(new_day, gap, has_marks):
+    """The dead letter is of offset 30."""
+    day = new_day("transactional", partitions=1)
+    day.send_bad()
+    day.send(30)
+    recreate_before_the_marks(day)
+    if not has_marks:
+        day.delete_group()
+    if gap == "retention":
+        day.aged = set(day.send(35))
+        day.topics("delete_records", before={day.input: {0: 35}})
+    else:
+        day.send(29)
+        day.topics("produce", abort=True, records=[{"topic": day.input, "partition": 0, "value": encoded("{}")}])
+        await_true("the marker is there", lambda: day.topics("ends", topics=[day.input])[day.input]["0"]["stable"] == 31)
+    day.send(100)
+    harm_and_mend(day, "lose_ledger")
+    Operator(day).recover()
+    day.assert_each_once()
+
+
+@pytest.mark.parametrize("harm, count", [("restore_ledger", 200), ("lose_ledger", 9), ("lose_ledger", 200)])
 def test_where_nothing_tells_the_warning_has_the_rewind(new_day, harm, count):
     day = new_day("no-headers")
     day.send(30)
@@ -130,3 +155,89 @@ def test_the_marks_after_a_forget_are_of_the_new_topic(new_day, kind, count, har
     day.send(10)
     day.must_run()
     day.assert_each_once()
+
+
+def test_rebuild_warns_of_the_marks_of_sql(new_day):
+    day = new_day("transactional-sql")
+    day.send(30)
+    recreate_before_the_marks(day)
+    day.send(9)
+    day.lose_ledger()
+    assert "was recreated or truncated" in day.tool("rebuild", "--yes").complaint, day.told()
+    day.send(200)
+    warned = day.tool("mend", "--yes").complaint
+    assert DOUBT in warned, day.told()
+    assert day.call(f"{COMMAND.search(warned)[0]} --yes").code == 0, day.told()
+    day.must_run()
+    day.assert_each_once()
+
+
+def test_the_warning_does_not_keep_mend_from_its_work(new_day):
+    """The job has skipped all of the new topic, so its last copies are of the old one."""
+    day = new_day("transactional", partitions=1)
+    day.recreate_input()
+    day.aged = set(day.send(100))
+    for command in (["forget", "--input", day.input], ["skip", "--to", f"{day.input}[0]=100", "--reason", "moved"]):
+        assert day.tool(*command, "--yes").code == 0, day.told()
+    day.must_run()
+    day.lose_ledger()
+    done = day.tool("mend", "--yes")
+    assert done.code == 0 and DOUBT in done.complaint, day.told()
+    day.send(5)
+    day.must_run()
+    assert sorted(day.got_at_last()) == [*range(30), *range(130, 135)]
+
+
+@pytest.mark.parametrize("is_stale", [False, True], ids=["newest", "stale"])
+@pytest.mark.parametrize("kind", ["no-headers", "transactional-sql"])
+def test_reconcile_does_not_give_the_old_offsets_to_the_new_topic(new_day, kind, is_stale):
+    day = new_day(kind)
+    day.send(30)
+    day.must_run()
+    day.recreate_input()
+    day.send(200)
+    if is_stale:
+        day.restore_ledger()
+    done = day.tool("reconcile", "--yes")
+    assert done.code == 0 and f"forget {day.service.file} --input {day.input}" in done.complaint, day.told()
+    assert not group_offsets(day.topics, day.service)
+    Operator(day).recover()
+    day.assert_each_once()
+
+
+@pytest.mark.parametrize("kind", ["transactional", "transactional-sql"])
+def test_forget_replaces_the_old_marks_after_a_reconcile(new_day, kind):
+    day = new_day(kind)
+    day.send(30)
+    recreate_before_the_marks(day)
+    day.send(200)
+    harm_and_mend(day, "restore_ledger")
+    assert day.tool("forget", "--input", day.input, "--yes").code == 0, day.told()
+    assert set(group_offsets(day.topics, day.service).values()) == {0}
+    day.must_run()
+    day.assert_each_once()
+
+
+def test_a_truncated_partition_does_not_make_its_topic_another(peer, tmp_path, name):
+    """The ledger has today's id. The broker loses the end of a segment, as after a power failure."""
+    with Kafka() as kafka:
+        day = Day(peer.at(kafka.bootstrap), None, tmp_path, name, "by-key")
+        try:
+            day.send(60)
+            day.must_run()
+            day.back_up()
+            segment = next((kafka.data / f"{day.input}-0").glob("*.log"))
+            size = segment.stat().st_size
+            day.send(20, partition=0)
+            day.must_run()
+            day.got_at_last()
+            kafka.kill()
+            os.truncate(segment, size)
+            kafka.start()
+            warned = harm_and_mend(day, "restore_ledger")
+            assert f"{day.input}[0] was truncated" in warned and f"{day.input}[1]" not in warned, day.told()
+            day.send(6)
+            Operator(day).recover()
+            assert day.compare() == ([], list(range(0, 60, 2))), day.told()
+        finally:
+            day.close()
