@@ -128,15 +128,20 @@ static bool look_in_ledger(struct survey *survey, bool *is_old_out, struct err *
     return true;
 }
 
-/* For shared SQL, whose outputs name no input. *has_out: another member has read today's topic, so
- * the group's offsets must stay. Kafka deletes a topic's offsets with the topic, but a member may
- * commit an old one just afterwards. An offset is such a one if this ledger has committed it, or
- * if the new topic doesn't reach it. */
-static bool group_has_begun(struct survey *survey, bool *has_out, struct err *err)
+/* For shared SQL, whose outputs name no input. Kafka deletes a topic's offsets with the topic, but
+ * a member may commit an old one just afterwards. */
+enum group_topic {
+    GROUP_OLD,    /* it has no offset, or one that this file has committed, or the log lacks */
+    GROUP_NEW,    /* another member has read today's topic, so the offsets must stay */
+    GROUP_UNSURE, /* this file is a backup, and a later start of its ledger has committed them */
+};
+
+static bool group_judge(struct survey *survey, enum group_topic *topic_out, struct err *err)
 {
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     bool has_offset = false;
     bool has_old_offset = false;
+    bool is_backup = false;
 
     if (!survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err) ||
         !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err)) {
@@ -144,15 +149,27 @@ static bool group_has_begun(struct survey *survey, bool *has_out, struct err *er
     }
     for (size_t i = 0; i < inputs->count; i++) {
         const struct survey_partition *input = &inputs->items[i];
+        const struct mark_text *mark = &input->mark.text;
+        bool is_known = false;
 
-        if (input->mark.ours && input->mark.offset > input->log[OFFSET_LOG_START]) {
-            has_offset = true;
-            has_old_offset |=
-                input->mark.offset > input->log[OFFSET_LOG_END] ||
-                strcmp(input->mark.text.uuid, ledger_identity(survey->ledger)->uuid) == 0;
+        if (!input->mark.ours || input->mark.offset <= input->log[OFFSET_LOG_START]) {
+            continue;
+        }
+        has_offset = true;
+        if (input->mark.offset > input->log[OFFSET_LOG_END]) {
+            has_old_offset = true;
+        } else if (strcmp(mark->uuid, ledger_identity(survey->ledger)->uuid) == 0) {
+            if (!ledger_knows_incarnation(survey->ledger, mark->incarnation, &is_known, err)) {
+                return false;
+            }
+            has_old_offset |= is_known;
+            is_backup |= !is_known;
         }
     }
-    *has_out = has_offset && !has_old_offset;
+    *topic_out = GROUP_OLD;
+    if (has_offset && !has_old_offset) {
+        *topic_out = is_backup ? GROUP_UNSURE : GROUP_NEW;
+    }
     return true;
 }
 
@@ -219,6 +236,7 @@ bool run_forget(struct survey *survey, struct err *err)
     bool has_database = config_shares_database(survey->config);
     bool is_shared_copy = survey->config->group_share && !survey->stages_batches;
     bool is_shared_sql = survey->config->group_share && !is_shared_copy && !has_database;
+    enum group_topic group = GROUP_OLD;
     bool has_begun = false;
     bool in_outputs = false;
     bool in_database = false;
@@ -239,9 +257,10 @@ bool run_forget(struct survey *survey, struct err *err)
     if (is_shared_copy && !in_ledger && !reconcile_shared_forget(survey, &in_outputs, err)) {
         return false;
     }
-    if (is_shared_sql && in_ledger && !group_has_begun(survey, &has_begun, err)) {
+    if (is_shared_sql && in_ledger && !group_judge(survey, &group, err)) {
         return false;
     }
+    has_begun |= group == GROUP_NEW;
     if (in_ledger && !survey->config->group_share && !check_ledger(survey, err)) {
         return false;
     }
@@ -254,6 +273,14 @@ bool run_forget(struct survey *survey, struct err *err)
     }
     if (in_ledger && has_begun) {
         answer_add(&survey->answer, "Another process has begun that: the group's offsets stay.");
+    }
+    if (group == GROUP_UNSURE) {
+        answer_add(
+            &survey->answer,
+            "This ledger is a backup. If the job has already read the new topic, all that it "
+            "has sent for it is duplicated. To avoid that, remove this ledger instead, and "
+            "start the job.");
+        survey->answer.duplicated.is_unknown = true;
     }
     if (in_ledger && survey->line.yes && !begin_anew(survey, has_database || has_begun, err)) {
         return false;

@@ -106,6 +106,25 @@ def test_the_records_of_a_former_member_stop_no_job_whose_group_is_gone(new_day)
         day.services = members
 
 
+@pytest.mark.parametrize("follows_advice", [True, False])
+def test_a_second_forget_with_the_backup_of_a_shared_sql_job_announces_duplicates(new_day, follows_advice):
+    day = new_day("shared-sql")
+    deliver(day, 30)
+    day.back_up()
+    day.recreate_input()
+    day.send(40)
+    forget = ("forget", "--input", day.input)
+    assert "backup" not in do(day, *forget).text
+    day.must_run()
+    day.restore_ledger()
+    assert "remove this ledger instead" in day.tool(*forget).text, day.told()
+    if follows_advice:
+        day.lose_ledger()
+    day.send(10)
+    Operator(day).recover()
+    assert day.assert_as_announced() == ([], [] if follows_advice else list(range(30, 70))), day.told()
+
+
 def outdate(day):
     """The ledger lacks the second 40 of 80 records."""
     deliver(day, 40)
