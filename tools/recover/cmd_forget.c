@@ -105,8 +105,10 @@ static bool begin_anew(struct survey *survey, bool keeps_marks, struct err *err)
     struct mark_text mark = survey_mark(survey);
     bool ok;
 
-    /* A reconciled ledger has no transactional batch, but rebuild would believe old marks. */
-    if (!survey->config->group_share && survey->config->delivery == DELIVERY_TRANSACTIONAL) {
+    /* A reconciled ledger has no transactional batch, but rebuild would believe old marks. A stale
+     * ledger leaves them, since they show the job that it is stale. */
+    if (!survey->config->group_share && survey->config->delivery == DELIVERY_TRANSACTIONAL &&
+        survey->outdated.signs == 0) {
         mark.delivery = DELIVERY_TRANSACTIONAL;
     }
     ok = (mark.delivery != DELIVERY_TRANSACTIONAL || keeps_marks ||

@@ -79,8 +79,9 @@ void reconstruct_tell_unproved(const struct reconstruct *it, const char *what, c
 {
     reconstruct_warn(it,
                      "Nothing proves that the group's offsets are of today's %s. That is harmless, "
-                     "unless it was recreated and no forget has followed. Then the job skips the "
-                     "records below them. Only in that case, run this afterwards: %s\n",
+                     "unless it was recreated after the job began, and neither forget nor "
+                     "restart-from-beginning has followed. Then the job skips the records below "
+                     "them. Only in that case, run this afterwards: %s\n",
                      what, command);
 }
 

@@ -200,7 +200,7 @@ def test_reconcile_does_not_give_the_old_offsets_to_the_new_topic(new_day, kind,
         day.restore_ledger()
     done = day.tool("reconcile", "--yes")
     assert done.code == 0 and f"forget {day.service.file} --input {day.input}" in done.complaint, day.told()
-    assert not group_offsets(day.topics, day.service)
+    assert not group_offsets(day.topics, day.service) and "start the service" not in done.text
     Operator(day).recover()
     day.assert_each_once()
 
@@ -215,6 +215,20 @@ def test_forget_replaces_the_old_marks_after_a_reconcile(new_day, kind):
     assert day.tool("forget", "--input", day.input, "--yes").code == 0, day.told()
     assert set(group_offsets(day.topics, day.service).values()) == {0}
     day.must_run()
+    day.assert_each_once()
+
+
+def test_but_not_those_that_show_its_ledger_as_stale(new_day):
+    """The backup's last batch wasn't transactional."""
+    day = new_day("mirror")
+    day.service.settings["delivery.mode"], day.isolation = "transactional", "read_committed"
+    day.recreate_input()
+    day.send(100)
+    Operator(day).recover()
+    day.restore_ledger()
+    assert day.tool("forget", "--input", day.input, "--yes").code == 0, day.told()
+    assert day.run() == 77 and "the ledger is stale" in day.warnings, day.told()
+    Operator(day).recover()
     day.assert_each_once()
 
 
