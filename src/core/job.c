@@ -361,21 +361,24 @@ static void finish_mark(struct job *job)
     }
 }
 
-static void note_end(struct job *job, enum ledger_event_kind kind, const char *how)
+/* False: the ledger doesn't have it, and `err` says why. */
+static bool note_end(struct job *job, enum ledger_event_kind kind, const char *how, struct err *err)
 {
     struct runtime *runtime = &job->runtime;
     int64_t batch = job->active.phase == PHASE_IDLE ? 0 : job->active.plan.number;
-    struct err err;
 
-    if (!runtime_event(runtime, kind, batch, &err, "%s", how)) {
-        log_warning("the stop could not be noted in the ledger: %s", err.text);
+    if (!runtime_event(runtime, kind, batch, err, "%s", how)) {
+        log_warning("the stop could not be noted in the ledger: %s", err->text);
+        return false;
     }
+    return true;
 }
 
 /* What ended the loop becomes the process's outcome, in log and ledger. */
 static bool conclude(struct job *job, bool ok, struct err *err)
 {
     const struct ledger_identity *identity = job->runtime.identity;
+    struct err unnoted;
 
     ok = topics_outputs_check_losses(&job->topics, err) && ok;
     if (!ok && err->kind == ERR_STOPPED && stop_forced(&job->runtime.loop.stop)) {
@@ -385,7 +388,7 @@ static bool conclude(struct job *job, bool ok, struct err *err)
         finish_mark(job);
         members_release(job);
         members_leave(job);
-        note_end(job, EVENT_STOP, "stopped");
+        note_end(job, EVENT_STOP, "stopped", &unnoted);
         ledger_checkpoint_last(job->runtime.ledger);
         return true;
     }
@@ -401,8 +404,14 @@ static bool conclude(struct job *job, bool ok, struct err *err)
     if (job->ledger_topic != NULL && err->kind == ERR_LOCKED) {
         return false; /* the topic would get no event */
     }
-    if (err->kind != ERR_LEDGER && err->kind != ERR_LEDGER_FULL) {
-        note_end(job, err->kind == ERR_DECISION ? EVENT_REFUSAL : EVENT_STOP, err->text);
+    if (err->kind == ERR_DECISION) {
+        /* ledger_topic_explain waits only briefly for brokers, and may have missed a takeover. */
+        if (!note_end(job, EVENT_REFUSAL, err->text, &unnoted) && job->ledger_topic != NULL &&
+            unnoted.kind == ERR_LOCKED) {
+            *err = unnoted;
+        }
+    } else if (err->kind != ERR_LEDGER && err->kind != ERR_LEDGER_FULL) {
+        note_end(job, EVENT_STOP, err->text, &unnoted);
     }
     return false;
 }

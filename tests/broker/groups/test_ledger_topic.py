@@ -18,7 +18,7 @@ import urllib.request
 import pytest
 
 from job_status import LISTEN
-from proxy import Api, alter
+from proxy import Api, alter, cut_before
 from recover import Answer, ledger_files, recover
 from service import Service, program
 from trouble import await_true
@@ -399,6 +399,29 @@ def test_a_reading_with_a_wrong_sum_is_repeated(proxied, peer, tmp_path, name):
     assert "reading them again" in machines.deliver(machine).log()
     assert "the ledger is restored" in machine.log()
     machines.assert_exact_on_a_new_machine()
+
+
+def test_a_replaced_machine_says_so_though_the_topic_answers_late(proxied, peer, tmp_path, name):
+    """It wakes in mid-batch, and finds the other machine's mark long before it can read the topic."""
+    kafka, proxy = proxied
+    machines = Machines(peer.at(kafka.bootstrap), tmp_path, name)
+    try:
+        machines.deliver(machines.new())
+        machines.send()
+        first = machines.new(**{"bootstrap.servers": kafka.proxied_bootstrap})
+        first.start(ready=False, failpoint="transaction-before-offsets:stop").await_log("failpoint")
+        second = machines.new().start()
+        await_true("all is delivered", lambda: len(machines.delivered()) == machines.sent)
+        answers_at = time.monotonic() + 9
+        proxy.add(cut_before(), api=Api.LIST_OFFSETS, times=None,
+                  when=lambda request: machines.pages.encode() in request.frame and time.monotonic() < answers_at)
+        first.signal(signal.SIGCONT)
+        assert first.wait() == 75 and "oncesink-recover" not in first.log(), first.log()
+        second.stop()
+        machines.assert_exact_on_a_new_machine()
+    finally:
+        for machine in machines.all:
+            machine.close()
 
 
 def test_a_disk_of_the_old_topic_does_not_replace_a_ledger_that_was_reconciled_since(machines):
