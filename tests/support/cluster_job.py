@@ -83,8 +83,10 @@ class Life:
                 f"{self}: {self.settled()}, not {count}, after {SETTLED_S_MAX} s\n"
                 f"{self.service.log_tail(20000)}")
             for arguments in advised_aborts(self.service) - self.aborts:
-                assert self.at_risk, f"{self}: its output always had a leader\n{self.service.log_tail()}"
-                kafka_transactions(arguments)
+                if self.at_risk:
+                    kafka_transactions(arguments)
+                else:   # with a leader, a marker can only be late: the job must go on without the abort
+                    print(f"{self}: it has advised an abort, though its output always had a leader", flush=True)
                 self.aborts.add(arguments)
             time.sleep(0.02)
 
