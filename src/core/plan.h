@@ -41,6 +41,7 @@ struct planner {
     struct ends ahead;             /* those that are asked for the next plan, */
     struct list_offsets *question; /* … and how; NULL = none are */
     int64_t log_ends_ms;           /* when it was last asked where they end for all readers */
+    int64_t fastest_ms;            /* the shortest wait for end offsets; 0 = there was none */
 
     /* parts/until_end */
     bool until_end;

@@ -22,6 +22,7 @@ enum {
     ENDS_WAIT_MS = 3000,
     PARTITIONS_A_MS = 20, /* a question about so many may take a millisecond longer */
     ENDS_AGE_MS = 200,
+    ENDS_LATE_MS = 100, /* beyond twice the shortest wait */
     STILL_AGE_MS = 5000,
     CROWD = 2000,
     CROWD_AGE_MS_MAX = 10000,
@@ -208,6 +209,8 @@ static bool ends_ask_now(struct planner *planner, enum offset_kind kind, int64_t
         (wait_ms >= 0 ? wait_ms : ENDS_WAIT_MS) + (int64_t)ends.count / PARTITIONS_A_MS;
     struct patience patience = loop_patience(&planner->runtime->loop, most_ms);
     const int64_t began_ms = clock_monotonic_ms();
+    int64_t took_ms;
+    bool is_late;
 
     planner->ends.count = 0;
     if (!list_offsets_get(planner->runtime->admin[SIDE_INPUTS], kind, ends.items, ends.count,
@@ -215,10 +218,23 @@ static bool ends_ask_now(struct planner *planner, enum offset_kind kind, int64_t
         free(ends.items);
         return false;
     }
+    took_ms = clock_monotonic_ms() - began_ms;
     if (planner->reader->source != NULL) {
-        source_note_round_trip(planner->reader->source, clock_monotonic_ms() - began_ms);
+        source_note_round_trip(planner->reader->source, took_ms);
     }
-    return ends_take(planner, kind, &ends, err);
+    is_late = took_ms >= 2 * planner->fastest_ms + ENDS_LATE_MS;
+    if (planner->fastest_ms == 0 || took_ms < planner->fastest_ms) {
+        planner->fastest_ms = took_ms > 0 ? took_ms : 1;
+    }
+    if (!ends_take(planner, kind, &ends, err)) {
+        return false;
+    }
+    /* A topic may have gone and come back meanwhile. Then these ends are the new one's, and the ids
+     * that were asked for beside them aren't (I4, this topic's offset). */
+    if (is_late && !plan_ends_reached(planner)) {
+        topics_inputs_ask_ids_again(planner->topics);
+    }
+    return true;
 }
 
 /* Most likely nothing has come. If so, the logs' ends say it, and they also tell how many records

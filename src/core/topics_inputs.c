@@ -349,6 +349,12 @@ void topics_inputs_ask_ids(struct topics *topics)
     inputs_ask_ids_older(topics, IDS_AGE_MS);
 }
 
+void topics_inputs_ask_ids_again(struct topics *topics)
+{
+    topic_sides_step(&topics->metadata, METADATA_WAIT_MS); /* an older request */
+    inputs_ask_ids_older(topics, 0);
+}
+
 void topics_inputs_ask_ids_after_idle(struct topics *topics, int64_t since_ms)
 {
     int64_t now_ms = clock_now_ms(&topics->runtime->clock);
@@ -356,8 +362,7 @@ void topics_inputs_ask_ids_after_idle(struct topics *topics, int64_t since_ms)
     /* End offsets that took long may have been asked for again, since the topic was missing. */
     if ((topics->asked_ms < since_ms || now_ms - since_ms >= IDS_IDLE_MS) &&
         now_ms - topics->runtime->identity->last_ms >= IDS_IDLE_MS) {
-        topic_sides_step(&topics->metadata, METADATA_WAIT_MS); /* an older request */
-        inputs_ask_ids_older(topics, 0);
+        topics_inputs_ask_ids_again(topics);
     }
 }
 

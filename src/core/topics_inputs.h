@@ -45,6 +45,9 @@ MUST_CHECK bool topics_inputs_learn_ids(struct topics *topics, struct err *err);
 void topics_inputs_ask_ids(struct topics *topics);
 MUST_CHECK bool topics_inputs_recheck_ids(struct topics *topics, struct err *err);
 
+/* The first half again, however young the ids are. */
+void topics_inputs_ask_ids_again(struct topics *topics);
+
 /* Records have come after a pause, in which their topic may have been created again. Asks, unless
  * the pause was too short, or the ids were asked for with the end offsets, at `since_ms`. */
 void topics_inputs_ask_ids_after_idle(struct topics *topics, int64_t since_ms);

@@ -1,7 +1,12 @@
-"""An input is created again, and no ledger knows the old one (I4, this topic's offset)."""
+"""An input is created again, and no ledger knows the old one, or the job has just asked for its id (I4, this topic's offset)."""
+
+import threading
+import time
 
 import pytest
 
+from accidents import Day
+from proxy import Api, delay
 from recover import copy_of, follow, put_back, recover, refused
 from shared_sql import POD, group_offsets, lose_ledger
 from trouble import await_true
@@ -129,3 +134,27 @@ def test_a_restored_ledger_refuses_it_as_the_lost_one_would(new_case, command, m
     copy.refuse_and_forget()
     assert "created again" in answer.complaint, answer
     copy.finish()
+
+
+def test_end_offsets_that_come_late_are_not_taken_for_the_old_topic(proxied, peer, tmp_path, name):
+    """The job has the old topic's id when it gets the new one's end offsets, within a second."""
+    kafka, proxy = proxied
+    day = Day(peer.at(kafka.bootstrap), None, tmp_path, name, "mirror", partitions=1,
+              settings={"bootstrap.servers": kafka.proxied_bootstrap})
+    gate = threading.Event()
+    try:
+        day.send(5)
+        day.must_run()
+        held = proxy.add(delay(gate=gate), api=Api.LIST_OFFSETS, times=None,
+                         when=lambda request: day.input.encode() in request.frame)
+        day.start()
+        held.await_hits()
+        time.sleep(0.15)
+        day.recreate_input()
+        day.send(20)
+        gate.set()
+        assert day.finish() == 77 and OTHER in day.warnings, day.told()
+        assert day.got() == list(range(5))
+    finally:
+        gate.set()
+        day.close()
