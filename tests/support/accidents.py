@@ -372,7 +372,7 @@ class Operator:
             assert code in (77, 75), self.day.told()
             habit = self.rand.choice(["mend", "log"]) if self.rand else self.habit
             steps = [self._mend, lambda: self._follow(self.day.warnings, set())]
-            assert code == 75 or any(step() for step in steps[::1 if habit == "mend" else -1]), \
+            assert code == 75 or any(step() for step in steps[::1 if habit == "mend" else -1]) or self._move_away(), \
                 f"{self.day.told()}\nno printed command helps"
         raise AssertionError(f"{self.day.told()}\nthe job doesn't run")
 
@@ -399,6 +399,17 @@ class Operator:
             assert "done: " in done.text, f"{self.day.told()}\n--yes doesn't end as its preview"
             return True
         return self._follow(shown.text, set())
+
+    def _move_away(self):
+        """The job asks for another ledger. rebuild overwrites no file, and prints the command that moves this one."""
+        command = f"oncesink-recover rebuild {self.day.service.file}"
+        move = command in self.day.warnings and re.search(r"move it away first: (mv .*)", self._call(command).complaint)
+        if not move:
+            return False
+        self.day.story.append(f"$ {move[1]}")
+        subprocess.run(["sh", "-c", move[1]], check=True, timeout=60)
+        self.done.append("mv")
+        return self._paste(command, set())
 
     def _follow(self, text, tried):
         offered = list(dict.fromkeys(each.removesuffix(" --yes") for each in COMMAND.findall(text)))
