@@ -580,6 +580,7 @@ def test_an_idle_job_does_not_read_a_refilled_input_at_its_old_offsets(new_day):
     day.send(10)
     day.start()
     await_true("the records are copied", lambda: len(day.got()) == 10)
+    time.sleep(1)   # just after a batch, the job isn't idle yet, and relies on ids up to a second old
     day.service.process.send_signal(signal.SIGSTOP)
     day.recreate_input()
     day.send(200)
