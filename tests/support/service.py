@@ -77,6 +77,13 @@ class Service:
         self.file.write_text("".join(f"{name} = {value}\n"
                                      for name, value in self.settings.items()))
 
+    def _await_next_interval(self):
+        """--until-end begins with a batch, unless the last one was in this interval. Then it waits, and commits its
+        marks meanwhile: a failpoint that is meant for the batch's transaction would hit that one."""
+        interval_s = int(self.settings.get("batch.interval.ms", 1000)) / 1000
+        if 0 < interval_s <= 1:
+            time.sleep(interval_s - time.time() % interval_s)
+
     def start(self, *arguments, ready=True, failpoint=None, delay_us=None,
               clock_speed=None, without=None, environment=None, under=()):
         """Starts it; with ready, returns when it says so and fails when it ends before that."""
@@ -85,6 +92,8 @@ class Service:
         environment = {**environment_now(), **(environment or {})}
         if failpoint:
             environment["ONCESINK_FAILPOINT"] = failpoint
+            if "transaction-" in failpoint and "--until-end" in arguments:
+                self._await_next_interval()
         if without:
             environment["ONCESINK_WITHOUT"] = without
         if delay_us:
