@@ -97,6 +97,15 @@ static bool cancel_retries(struct survey *survey, bool are_harmful, struct err *
     return ok;
 }
 
+/* A reconciled ledger has no transactional batch, but rebuild would believe old marks, so they are
+ * replaced too. Not if that ledger is stale: they show the job that it is. */
+static bool replaces_marks(const struct survey *survey)
+{
+    return ledger_identity(survey->ledger)->batch_by_mark ||
+           (!survey->config->group_share && survey->config->delivery == DELIVERY_TRANSACTIONAL &&
+            survey->outdated.signs == 0);
+}
+
 static bool begin_anew(struct survey *survey, bool keeps_marks, struct err *err)
 {
     const bool has_old_offsets = !survey->config->group_share &&
@@ -105,14 +114,8 @@ static bool begin_anew(struct survey *survey, bool keeps_marks, struct err *err)
     struct mark_text mark = survey_mark(survey);
     bool ok;
 
-    /* A reconciled ledger has no transactional batch, but rebuild would believe old marks. A stale
-     * ledger leaves them, since they show the job that it is stale. */
-    if (!survey->config->group_share && survey->config->delivery == DELIVERY_TRANSACTIONAL &&
-        survey->outdated.signs == 0) {
-        mark.delivery = DELIVERY_TRANSACTIONAL;
-    }
-    ok = (mark.delivery != DELIVERY_TRANSACTIONAL || keeps_marks ||
-          survey_write_marks(survey, &mark, err)) &&
+    mark.delivery = DELIVERY_TRANSACTIONAL;
+    ok = (!replaces_marks(survey) || keeps_marks || survey_write_marks(survey, &mark, err)) &&
          ledger_begin(survey->ledger, err) && moved_inputs_put(survey, err) &&
          cancel_retries(survey, has_old_offsets, err) &&
          survey_take_cluster(survey, SIDE_INPUTS, err) && survey_note_answer(survey, err);
@@ -233,6 +236,33 @@ static bool tell_forgotten(struct survey *survey, struct err *err)
     return true;
 }
 
+/* The ledger gets today's id, which reconcile takes for a proof that the marks are today's. But the
+ * job may have committed an old offset just after the topic was created again. */
+static bool tell_kept_marks(struct survey *survey, struct err *err)
+{
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    bool may_skip = false;
+
+    if ((survey->outdated.signs & OUTDATED_BY_GROUP) == 0 || replaces_marks(survey)) {
+        return true;
+    }
+    if (!survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < inputs->count; i++) {
+        const struct survey_partition *input = &inputs->items[i];
+
+        may_skip |= input->mark.ours && input->mark.offset > input->log[OFFSET_LOG_START];
+    }
+    if (may_skip) {
+        answer_add(&survey->answer,
+                   "The group's offsets stay, and after forget they count as the new topic's. If "
+                   "the job has never read that topic, it may skip the records below them. Then "
+                   "restore this backup again, and run reconcile before forget.");
+    }
+    return true;
+}
+
 bool run_forget(struct survey *survey, struct err *err)
 {
     bool has_database = config_shares_database(survey->config);
@@ -270,7 +300,7 @@ bool run_forget(struct survey *survey, struct err *err)
     if (same) {
         answer_add(&survey->answer, "%s is still the topic that the job has read.",
                    survey->line.input);
-    } else if (!tell_forgotten(survey, err)) {
+    } else if (!tell_forgotten(survey, err) || !tell_kept_marks(survey, err)) {
         return false;
     }
     if (in_ledger && has_begun) {

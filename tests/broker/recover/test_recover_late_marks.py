@@ -21,12 +21,13 @@ HARMS = {"restore_ledger": "reconcile", "lose_ledger": "rebuild"}
 def new_day(topics, tmp_path, name):
     days = []
 
-    def make(kind, partitions=3):
+    def make(kind, partitions=3, is_saved=True):
         day = Day(topics, None, tmp_path, name, kind, partitions=partitions, settings={"on.bad.record": "set-aside"})
         days.append(day)
         day.send(30)
         day.must_run()
-        day.back_up()
+        if is_saved:
+            day.back_up()
         return day
     yield make
     for day in days:
@@ -229,6 +230,25 @@ def test_but_not_those_that_show_its_ledger_as_stale(new_day):
     assert day.tool("forget", "--input", day.input, "--yes").code == 0, day.told()
     assert day.run() == 77 and "the ledger is stale" in day.warnings, day.told()
     Operator(day).recover()
+    day.assert_each_once()
+
+
+@pytest.mark.parametrize("kind", ["mirror", "no-headers"])
+def test_forget_says_that_it_leaves_them_and_how_to_skip_nothing(new_day, kind):
+    day = new_day(kind, is_saved=False)
+    harm_and_mend(day, "lose_ledger")
+    day.back_up()
+    day.send(30)
+    day.must_run()
+    day.send(30)
+    recreate_before_the_marks(day)
+    day.send(200)
+    day.restore_ledger()
+    done = day.tool("forget", "--input", day.input, "--yes")
+    assert done.code == 0 and "restore this backup again, and run reconcile before forget" in done.text, day.told()
+    warned = harm_and_mend(day, "restore_ledger")
+    assert day.call(f"{COMMAND.search(warned)[0]} --yes").code == 0, day.told()
+    day.must_run()
     day.assert_each_once()
 
 
