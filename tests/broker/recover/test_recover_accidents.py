@@ -199,6 +199,46 @@ def test_a_restored_ledger_reads_a_recreated_input_from_its_beginning(new_day, h
 # ── a lost ledger ──
 
 
+def reconcile_a_backup_from_before_a_forget(day, count, step=None):
+    """The job had begun at offset 10 of the old topic's partitions, and skipped their offsets 20 to 29."""
+    day.send(20)
+    day.expire_input()
+    deliver(day, 20)
+    day.send(20)
+    do(day, "skip", "--to-end", "--reason", "a flood")
+    day.send(2)
+    day.run(failpoint=step)
+    day.back_up()
+    day.must_run()
+    day.recreate_input()
+    day.send(count)
+    do(day, "forget", "--input", day.input)
+    day.must_run()
+    day.restore_ledger()
+    do(day, "reconcile")
+    assert day.tool("verify").code == 0, day.told()
+    day.must_run()
+
+
+@pytest.mark.parametrize("kind, count, step", [("mirror", 100, None), ("mirror", 6, None), ("transactional", 100, None),
+                                               ("mirror", 100, "settle-before-commit:kill")])
+def test_replay_sends_all_of_the_new_topic_though_the_ledger_has_missed_the_forget(new_day, kind, count, step):
+    day = new_day(kind)
+    reconcile_a_backup_from_before_a_forget(day, count, step)
+    day.recreate_output()
+    assert "An unknown number of records may be lost" in do(day, "replay").text, day.told()
+    day.must_run()
+    assert sorted(day.got()) == list(range(day.sent - count, day.sent)), day.told()
+
+
+@pytest.mark.parametrize("count", [6, 50])
+def test_the_old_topic_has_skipped_nothing_of_the_new_one_in_a_database(new_day, count):
+    day = new_day("postgres")
+    reconcile_a_backup_from_before_a_forget(day, count)
+    day.assert_each_once(but=[*range(20), *range(40, 60)])
+    assert "were skipped" not in day.tool("audit").text, day.told()
+
+
 def test_mend_replaces_the_empty_ledger_that_a_refused_start_has_left(new_day):
     day = new_day("mirror")
     deliver(day, 40)
@@ -580,7 +620,7 @@ def test_an_idle_job_does_not_read_a_refilled_input_at_its_old_offsets(new_day):
     day.send(10)
     day.start()
     await_true("the records are copied", lambda: len(day.got()) == 10)
-    time.sleep(1)   # just after a batch, the job isn't idle yet, and relies on ids up to a second old
+    time.sleep(1)   # just after a batch, the job isn't idle yet, and relies on the ids that it has
     day.service.process.send_signal(signal.SIGSTOP)
     day.recreate_input()
     day.send(200)

@@ -71,7 +71,7 @@ def test_an_output_made_anew_under_an_idle_job_stops_it(new_job, topics):
     job.service.start()
     job.await_relayed(300)
     wait_until(lambda: not job.service.in_doubt())
-    time.sleep(1)   # just after a batch, the job isn't idle yet, and relies on ids up to a second old
+    time.sleep(1)   # just after a batch, the job isn't idle yet, and relies on the ids that it has
     job.service.signal(signal.SIGSTOP)
     create_again(topics, output)
     topics("feed", topics={output: [0, 1]}, count=1000, seed=5)
