@@ -210,7 +210,6 @@ static bool ends_ask_now(struct planner *planner, enum offset_kind kind, int64_t
     struct patience patience = loop_patience(&planner->runtime->loop, most_ms);
     const int64_t began_ms = clock_monotonic_ms();
     int64_t took_ms;
-    bool is_late;
 
     planner->ends.count = 0;
     if (!list_offsets_get(planner->runtime->admin[SIDE_INPUTS], kind, ends.items, ends.count,
@@ -222,19 +221,10 @@ static bool ends_ask_now(struct planner *planner, enum offset_kind kind, int64_t
     if (planner->reader->source != NULL) {
         source_note_round_trip(planner->reader->source, took_ms);
     }
-    is_late = took_ms >= 2 * planner->fastest_ms + ENDS_LATE_MS;
     if (planner->fastest_ms == 0 || took_ms < planner->fastest_ms) {
         planner->fastest_ms = took_ms > 0 ? took_ms : 1;
     }
-    if (!ends_take(planner, kind, &ends, err)) {
-        return false;
-    }
-    /* A topic may have gone and come back meanwhile. Then these ends are the new one's, and the ids
-     * that were asked for beside them aren't (I4, this topic's offset). */
-    if (is_late && !plan_ends_reached(planner)) {
-        topics_inputs_ask_ids_again(planner->topics);
-    }
-    return true;
+    return ends_take(planner, kind, &ends, err);
 }
 
 /* Most likely nothing has come. If so, the logs' ends say it, and they also tell how many records
@@ -317,10 +307,22 @@ static bool ends_take_ahead(struct planner *planner, int64_t now_ms, bool *taken
     return ok;
 }
 
+static bool ends_await(struct planner *planner, int64_t now_ms, int wait_ms, struct err *err)
+{
+    bool taken = false;
+
+    if (!ends_take_ahead(planner, now_ms, &taken, err)) {
+        return false;
+    }
+    return taken || ends_will_do(planner, now_ms) ||
+           ends_ask_now(planner, plan_ends_kind(planner), now_ms, wait_ms, err);
+}
+
 bool plan_ends_learn(struct planner *planner, int64_t now_ms, int wait_ms, struct err *err)
 {
+    const int64_t late_ms = clock_monotonic_ms() + 2 * planner->fastest_ms + ENDS_LATE_MS;
     bool still = inputs_are_still(planner);
-    bool taken = false;
+    bool ok;
 
     /* A reader that hangs reports no new records either. So trust its silence for 5 s at most. */
     if ((still && now_ms - planner->ends.asked_ms < STILL_AGE_MS) ||
@@ -332,16 +334,14 @@ bool plan_ends_learn(struct planner *planner, int64_t now_ms, int wait_ms, struc
     if (planner->ends.count < CROWD || !planner->found_nothing) {
         topics_inputs_ask_ids(planner->topics);
     }
-    if (still) {
-        return ends_ask_again(planner, now_ms, wait_ms, err);
+    ok = still ? ends_ask_again(planner, now_ms, wait_ms, err)
+               : ends_await(planner, now_ms, wait_ms, err);
+    /* A topic may have gone and come back meanwhile. Then these ends are the new one's, and the ids
+     * that were asked for beside them aren't (I4, this topic's offset). */
+    if (ok && clock_monotonic_ms() >= late_ms && !plan_ends_reached(planner)) {
+        topics_inputs_ask_ids_again(planner->topics);
     }
-    if (!ends_take_ahead(planner, now_ms, &taken, err)) {
-        return false;
-    }
-    if (taken || ends_will_do(planner, now_ms)) {
-        return true;
-    }
-    return ends_ask_now(planner, plan_ends_kind(planner), now_ms, wait_ms, err);
+    return ok;
 }
 
 void plan_ends_deinit(struct planner *planner)
