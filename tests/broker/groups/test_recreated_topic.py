@@ -1,5 +1,7 @@
-"""An input is created again, and no ledger knows the old one, or the job has just asked for its id (I4, this topic's offset)."""
+"""A topic is created again, and no ledger knows the old one, or the job has just asked for its id (I4, this topic's offset)."""
 
+import itertools
+import signal
 import threading
 import time
 
@@ -136,25 +138,67 @@ def test_a_restored_ledger_refuses_it_as_the_lost_one_would(new_case, command, m
     copy.finish()
 
 
-def test_end_offsets_that_come_late_are_not_taken_for_the_old_topic(proxied, peer, tmp_path, name):
-    """The job has the old topic's id when it gets the new one's end offsets, within a second."""
+@pytest.fixture
+def behind_proxy(proxied, peer, tmp_path, name):
+    """A mirror that has copied five records, its proxy, and a gate for requests."""
     kafka, proxy = proxied
     day = Day(peer.at(kafka.bootstrap), None, tmp_path, name, "mirror", partitions=1,
               settings={"bootstrap.servers": kafka.proxied_bootstrap})
     gate = threading.Event()
-    try:
-        day.send(5)
-        day.must_run()
-        held = proxy.add(delay(gate=gate), api=Api.LIST_OFFSETS, times=None,
-                         when=lambda request: day.input.encode() in request.frame)
-        day.start()
-        held.await_hits()
-        time.sleep(0.15)
-        day.recreate_input()
-        day.send(20)
-        gate.set()
-        assert day.finish() == 77 and OTHER in day.warnings, day.told()
-        assert day.got() == list(range(5))
-    finally:
-        gate.set()
-        day.close()
+    day.send(5)
+    day.must_run()
+    yield day, proxy, gate
+    gate.set()
+    day.close()
+
+
+def test_end_offsets_that_come_late_are_not_taken_for_the_old_topic(behind_proxy):
+    """The job has the old topic's id when it gets the new one's end offsets, within a second."""
+    day, proxy, gate = behind_proxy
+    held = proxy.add(delay(gate=gate), api=Api.LIST_OFFSETS, times=None,
+                     when=lambda request: day.input.encode() in request.frame)
+    day.start()
+    held.await_hits()
+    time.sleep(0.15)
+    day.recreate_input()
+    day.send(20)
+    gate.set()
+    assert day.finish() == 77 and OTHER in day.warnings, day.told()
+    assert day.got() == list(range(5))
+
+
+def test_nor_are_those_that_were_asked_for_during_a_batch(behind_proxy):
+    day, proxy, gate = behind_proxy
+    questions = itertools.count()
+    day.send(5)
+    day.start()
+    day.service.await_log("batch 2 settled")
+    time.sleep(1)
+    proxy.add(delay(answer_s=0.14), api=Api.PRODUCE, times=1)
+    held = proxy.add(delay(gate=gate), api=Api.LIST_OFFSETS, times=None,
+                     when=lambda request: day.input.encode() in request.frame and next(questions) > 0)
+    day.send(5)
+    held.await_hits()
+    time.sleep(0.22)
+    day.recreate_input()
+    day.send(30)
+    gate.set()
+    assert day.finish() == 77 and OTHER in day.warnings, day.told()
+    assert max(day.got()) < 15, day.told()
+
+
+def test_the_last_batch_before_a_stop_does_not_hide_a_recreated_output(behind_proxy):
+    """Others have filled it. The batch goes there, and the job learns the new id before it stores the batch's end."""
+    day, proxy, _ = behind_proxy
+    day.send(5)
+    day.start(failpoint="plan-after-commit:stop")
+    day.service.await_log("failpoint")
+    day.recreate_output()
+    day.topics("feed", topics={day.output: [0]}, count=100, seed=5)
+    time.sleep(0.2)
+    proxy.add(delay(answer_s=0.3), api=Api.PRODUCE, times=1)
+    day.service.signal(signal.SIGCONT)
+    day.service.await_log("batch 2 settled")
+    day.service.signal(signal.SIGTERM)
+    day.finish()
+    assert day.run() == 77 and "has lost records" in day.warnings, day.told()
