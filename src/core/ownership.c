@@ -273,6 +273,7 @@ bool ownership_tell_unproved(struct recovery *recovery, struct err *err)
     if (!recovery->lacks_marks) {
         return true;
     }
+    recovery->lacks_marks = false;
     for (size_t i = 0; i < outputs->count; i++) {
         has_records |= outputs->items[i].next > 0;
     }
