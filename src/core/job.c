@@ -203,7 +203,7 @@ static bool check_and_settle(struct job *job, bool join, struct err *err)
     if (!kept) {
         *err = lost;
     }
-    return kept;
+    return kept && topics_outputs_check_ids(&job->topics, err);
 }
 
 /* ---- the loop ---- */

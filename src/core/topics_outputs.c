@@ -75,15 +75,6 @@ bool topics_outputs_arrange(struct topics *topics, const struct definition *defi
     return ok;
 }
 
-/* Its records went to a topic that was deleted since. The ids of error topics aren't watched. */
-static bool output_is_recreated(const struct topics *topics, const struct output *output,
-                                const struct topic_info *info)
-{
-    return info != NULL && output->next > 0 && info->topic_id[0] != '\0' &&
-           output->topic_id[0] != '\0' && strcmp(info->topic_id, output->topic_id) != 0 &&
-           definition_find_output(&topics->definition, output->topic) >= 0;
-}
-
 bool topics_outputs_store_one(const struct topics *topics, const struct output *output,
                               struct err *err)
 {
@@ -96,10 +87,7 @@ bool topics_outputs_store_one(const struct topics *topics, const struct output *
         .refreshed_wall_ms = clock_wall_ms(&topics->runtime->clock),
     };
 
-    /* If no plan follows, only the old id tells the next start of the loss. */
-    if (output_is_recreated(topics, output, info)) {
-        memcpy(row.topic_id, output->topic_id, TOPIC_ID_SIZE);
-    } else if (info != NULL) {
+    if (info != NULL) {
         memcpy(row.topic_id, info->topic_id, TOPIC_ID_SIZE);
     }
     return ledger_output_put(topics->runtime->ledger, &row, err);
@@ -174,17 +162,23 @@ bool topics_outputs_check_losses(const struct topics *topics, struct err *err)
     return ok;
 }
 
-bool topics_outputs_check_ids(const struct topics *topics, struct err *err)
+bool topics_outputs_check_ids(struct topics *topics, struct err *err)
 {
     const struct topic_info *info = NULL;
 
     for (size_t i = 0; i < topics->outputs.count; i++) {
-        const struct output *output = &topics->outputs.items[i];
+        struct output *output = &topics->outputs.items[i];
 
         if (i == 0 || strcmp(output->topic, topics->outputs.items[i - 1].topic) != 0) {
-            info = topic_sides_find(&topics->metadata, SIDE_OUTPUTS, output->topic);
+            info = definition_find_output(&topics->definition, output->topic) < 0
+                       ? NULL /* an error topic */
+                       : topic_sides_find(&topics->metadata, SIDE_OUTPUTS, output->topic);
         }
-        if (output_is_recreated(topics, output, info)) {
+        if (info != NULL && output->next <= 0 && topics->active->phase == PHASE_IDLE) {
+            memcpy(output->topic_id, info->topic_id, TOPIC_ID_SIZE); /* it has lost nothing */
+        }
+        if (info != NULL && output->next > 0 && info->topic_id[0] != '\0' &&
+            output->topic_id[0] != '\0' && strcmp(info->topic_id, output->topic_id) != 0) {
             return lost_refuse(topics, output, 0, err);
         }
     }

@@ -3,6 +3,7 @@
 
 #include "kafka/record_headers.h"
 #include "kafka/route.h"
+#include "ledger/ledger_retry.h"
 
 #include <string.h>
 
@@ -54,6 +55,25 @@ static void warn_of_offsets(const struct replay *replay, size_t index, bool has_
                    text_number(input->mark.offset - 1, last));
         answer_count_add(&survey->answer.lost, input->mark.offset - until);
     }
+}
+
+/* A ledger that was a backup has missed the `forget`, and has no jump back that would tell. */
+static bool warn_of_old_topic(const struct replay *replay, size_t index, struct err *err)
+{
+    struct survey *survey = replay->survey;
+    const char *topic = survey->partitions[SIDE_INPUTS].items[index].topic;
+    int64_t old_until = 0;
+
+    if (!ledger_retry_old_until(survey->ledger, topic, &old_until, err)) {
+        return false;
+    }
+    if (old_until > 0 && replay->beginnings[index].after_batch == 0) {
+        answer_add(&survey->answer,
+                   "%s was created again. What was copied of the old topic isn't sent again.",
+                   topic);
+        survey->answer.lost.is_unknown = true;
+    }
+    return true;
 }
 
 /* Records are sent by today's settings. The ledger knows the former ones. */
@@ -158,8 +178,20 @@ static void warn_of_duplicates(const struct replay *replay)
     }
 }
 
-/* The ledger has records in both the old topic and the new one: an earlier release has missed the
- * loss. A gap begins after the newest copy. */
+/* The job has found it emptied, and yet it has settled records there. */
+static bool is_refilled(const struct replay *replay, size_t output)
+{
+    const struct ledger_loss *loss = &replay->losses.items[output];
+    bool has_copy = false;
+
+    for (size_t i = 0; i < replay->survey->partitions[SIDE_INPUTS].count; i++) {
+        has_copy |= replay_gap(replay, i, output)->last >= 0;
+    }
+    return has_copy && loss->found_offset == 0 && !loss->is_aborted;
+}
+
+/* The ledger has records in both the old topic and the new one: the job has seen the loss late, or
+ * an earlier release has missed it. A gap begins after the newest copy. */
 static void warn_of_newer_copies(const struct replay *replay)
 {
     const struct survey_side *outputs = &replay->survey->partitions[SIDE_OUTPUTS];
@@ -169,7 +201,8 @@ static void warn_of_newer_copies(const struct replay *replay)
         const struct survey_partition *output = &outputs->items[o];
 
         is_told &= !begins_topic(outputs, o);
-        if (!is_told && output->is_other && losses_had_records(output) &&
+        if (!is_told && (output->is_other || is_refilled(replay, o)) &&
+            losses_had_records(output) &&
             strcmp(output->output->topic_id, survey_topic_id(output)) == 0) {
             is_told = true;
             answer_add(
@@ -197,6 +230,9 @@ bool replay_warn(const struct replay *replay, struct err *err)
                 !warn_of_settings(replay, inputs->items[i].topic, &outputs->items[o], err)) {
                 return false;
             }
+        }
+        if (begins_topic(inputs, i) && !warn_of_old_topic(replay, i, err)) {
+            return false;
         }
         warn_of_offsets(replay, i, followed_ms > 0 || replay->survey->config->group_share);
     }

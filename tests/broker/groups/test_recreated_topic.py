@@ -202,3 +202,4 @@ def test_the_last_batch_before_a_stop_does_not_hide_a_recreated_output(behind_pr
     day.service.signal(signal.SIGTERM)
     day.finish()
     assert day.run() == 77 and "has lost records" in day.warnings, day.told()
+    assert "The job has gone on with the new" in day.tool("replay").text, day.told()

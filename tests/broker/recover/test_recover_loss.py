@@ -83,6 +83,21 @@ def test_an_output_made_anew_under_an_idle_job_stops_it(new_job, topics):
 
 
 @MODES
+def test_but_not_one_that_has_had_no_record(new_job, topics, mode):
+    job = make(new_job, mode)
+    job.service.start()
+    time.sleep(1)
+    create_again(topics, f"{job.name}-out")
+    for first in (0, 100):
+        job.feed(100, first=first)
+        job.await_relayed(first + 100)
+    job.service.signal(signal.SIGTERM)
+    assert job.service.wait() == 0, job.service.log_tail()
+    run_to_end(job)
+    assert_found(job, missing=0)
+
+
+@MODES
 def test_a_batch_in_doubt_is_finished_in_the_new_topic(new_job, topics, mode):
     job = make(new_job, mode)
     job.feed(300)
