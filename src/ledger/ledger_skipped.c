@@ -33,6 +33,14 @@ bool ledger_skipped_put(struct ledger *ledger, const struct ledger_input *input,
                         (int)input->partition, from, input->next_offset - 1, text);
 }
 
+bool ledger_skipped_forget(struct ledger *ledger, const struct ledger_input *input, struct err *err)
+{
+    return ledger_run(ledger, err,
+                      "UPDATE oncesink_jump SET rewound = 0 "
+                      "WHERE topic = ? AND partition = ? AND to_offset > from_offset",
+                      input->topic, input->partition);
+}
+
 static const char LOAD_SQL[] =
     "SELECT topic, partition, from_offset, until, batch, reason "
     "FROM (SELECT *, min(to_offset, ifnull("

@@ -21,6 +21,10 @@ struct ledger_skipped {
 MUST_CHECK bool ledger_skipped_put(struct ledger *ledger, const struct ledger_input *input,
                                    const char *reason, int64_t wall_ms, struct err *err);
 
+/* [txn] The partition's skipped ranges were those of a deleted topic. Their jumps stay. */
+MUST_CHECK bool ledger_skipped_forget(struct ledger *ledger, const struct ledger_input *input,
+                                      struct err *err);
+
 /* Fills a zero list, which the caller frees, also after an error. It leaves out the offsets to
  * which the job has gone back since, and those of a topic that was created again. */
 MUST_CHECK bool ledger_skipped_load(struct ledger *ledger, struct ledger_skipped *skipped,

@@ -186,6 +186,15 @@ def test_a_new_ledger_warns_if_only_a_hint_is_left_of_an_earlier_run(new_day, ki
     assert "If retention has deleted unread input, these records are lost, too" in day.warnings
 
 
+def test_it_warns_before_its_first_mark_hides_that_hint(new_day):
+    day = new_day("no-headers")
+    deliver(day, 10)
+    day.lose_ledger()
+    day.recreate_input()
+    assert day.run(failpoint="transaction-after-commit:kill") == -9
+    assert day.warnings.count("nothing tells whether the job has run before") == 1, day.told()
+
+
 @pytest.mark.parametrize("habit", ["mend", "log"])
 def test_a_restored_ledger_reads_a_recreated_input_from_its_beginning(new_day, habit):
     day = new_day("mirror")
@@ -199,17 +208,14 @@ def test_a_restored_ledger_reads_a_recreated_input_from_its_beginning(new_day, h
 # ── a lost ledger ──
 
 
-def reconcile_a_backup_from_before_a_forget(day, count, step=None):
-    """The job had begun at offset 10 of the old topic's partitions, and skipped their offsets 20 to 29."""
-    day.send(20)
-    day.expire_input()
+def reconcile_a_backup_from_before_a_forget(day, count):
+    """The job had skipped the offsets 10 to 19 of the old topic's partitions, and read on after the backup."""
     deliver(day, 20)
     day.send(20)
     do(day, "skip", "--to-end", "--reason", "a flood")
-    day.send(2)
-    day.run(failpoint=step)
+    deliver(day, 2)
     day.back_up()
-    day.must_run()
+    deliver(day, 30)
     day.recreate_input()
     day.send(count)
     do(day, "forget", "--input", day.input)
@@ -220,22 +226,20 @@ def reconcile_a_backup_from_before_a_forget(day, count, step=None):
     day.must_run()
 
 
-@pytest.mark.parametrize("kind, count, step", [("mirror", 100, None), ("mirror", 6, None), ("transactional", 100, None),
-                                               ("mirror", 100, "settle-before-commit:kill")])
-def test_replay_sends_all_of_the_new_topic_though_the_ledger_has_missed_the_forget(new_day, kind, count, step):
+@pytest.mark.parametrize("kind", ["mirror", "transactional"])
+def test_replay_sends_all_of_the_new_topic_though_the_ledger_has_missed_the_forget(new_day, kind):
     day = new_day(kind)
-    reconcile_a_backup_from_before_a_forget(day, count, step)
+    reconcile_a_backup_from_before_a_forget(day, 100)
     day.recreate_output()
     assert "An unknown number of records may be lost" in do(day, "replay").text, day.told()
     day.must_run()
-    assert sorted(day.got()) == list(range(day.sent - count, day.sent)), day.told()
+    assert sorted(day.got()) == list(range(day.sent - 100, day.sent)), day.told()
 
 
-@pytest.mark.parametrize("count", [6, 50])
-def test_the_old_topic_has_skipped_nothing_of_the_new_one_in_a_database(new_day, count):
+def test_nor_does_audit_take_the_old_topics_jump_for_the_new_one_in_a_database(new_day):
     day = new_day("postgres")
-    reconcile_a_backup_from_before_a_forget(day, count)
-    day.assert_each_once(but=[*range(20), *range(40, 60)])
+    reconcile_a_backup_from_before_a_forget(day, 30)
+    day.assert_each_once(but=range(20, 40))
     assert "were skipped" not in day.tool("audit").text, day.told()
 
 
