@@ -178,8 +178,11 @@ bool late_writes_check_headers(struct recovery *recovery, struct err *err)
         ok = read_some(recovery, &spans[i], count - i < TOGETHER ? count - i : TOGETHER, err);
     }
     free(spans);
-    if (!ok && err->kind == ERR_TEMPORARY) {
-        return true; /* a slow broker holds no batch up: the next one is looked at */
+    /* A slow broker holds no batch up, nor does one that lacks the record: it may be a former
+     * leader. A real loss is for R8, an output that lost records. The next batch is looked at. */
+    if (!ok &&
+        (err->kind == ERR_TEMPORARY || err->cause == RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE)) {
+        return true;
     }
     recovery->headers_checked = ok ? definition->id : 0;
     return ok;

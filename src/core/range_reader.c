@@ -118,13 +118,15 @@ static const char *reading_name(const struct range_reader *reader)
 }
 
 static bool refuse(const struct range_reader *reader, const struct source_reading *reading,
-                   const struct range_span *span, const char *why, struct err *err)
+                   const struct range_span *span, const struct source_taken *taken, struct err *err)
 {
-    return err_set(err, ERR_DECISION, 0,
+    const bool is_outside = taken->trouble == SOURCE_OUT_OF_RANGE;
+
+    return err_set(err, ERR_DECISION, is_outside ? RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE : 0,
                    "%s %s[%" PRId32 "] can't be read back from offset %" PRId64
                    " (its log begins at %" PRId64 ", −1 = unknown): %s",
                    reader->reads_inputs ? "input" : "output", span->topic, span->partition,
-                   span->from, log_start_of(reading->partition), why);
+                   span->from, log_start_of(reading->partition), taken->text);
 }
 
 /* One look at one span; *moved_out when something came of it. */
@@ -151,7 +153,7 @@ static bool read_some(struct range_reader *reader, size_t at, struct range_span 
     }
     reading->range.until = span->until; /* `found` may have moved it */
     if (fine && taken.trouble != SOURCE_FINE) {
-        return refuse(reader, reading, span, taken.text, err);
+        return refuse(reader, reading, span, &taken, err);
     }
     if (fine && reading->done) {
         span->from = span->until;

@@ -42,8 +42,8 @@ typedef bool (*range_reader_found)(void *arg, size_t span, const rd_kafka_messag
 /* Reads every span up to its `until`; may be called again with the spans' `until` moved on, and
  * goes on without assigning anew where the position fits. Long readings log their progress every
  * few seconds. A span that can't be read (from below the log's start, above its end, topic gone)
- * ends it with ERR_DECISION naming topic, partition, offset and log start. Waits for brokers as
- * `patience` allows, anew after each record. */
+ * ends it with ERR_DECISION naming topic, partition, offset and log start; outside the log, its
+ * cause is OFFSET_OUT_OF_RANGE. Waits for brokers as `patience` allows, anew after each record. */
 MUST_CHECK bool range_reader_read(struct range_reader *range_reader, struct range_span *spans,
                                   size_t count, range_reader_found found, void *arg,
                                   const struct patience *patience, struct err *err);

@@ -2,6 +2,7 @@
 nobody else anything (rule C1)."""
 
 import base64
+import signal
 
 import pytest
 
@@ -68,6 +69,23 @@ def test_an_output_that_loses_our_headers_stops_the_job_behind_the_first_batch(n
     proxy.clear()
     assert job.service.run("--until-end") == 0, job.service.log_tail()
     job.assert_exactly_once(30)
+
+
+def test_a_record_that_the_broker_lacks_puts_that_look_off_until_the_next_batch(new_job, peer, proxied):
+    kafka, proxy = proxied
+    job = new_job(at=peer.at(kafka.bootstrap),
+                  settings={"bootstrap.servers": kafka.proxied_bootstrap, "producer.compression.type": "none"})
+    output, = job.outputs
+    proxy.add(alter(lambda answer: rename_headers(answer, b"oncesink", b"stranger")),
+              api=Api.FETCH, client=job.name, times=None)
+    job.feed(30)
+    job.service.start(failpoint="deliver-last-acked:stop")
+    job.service.await_log("failpoint")
+    job.topics("delete_records", before={output: dict.fromkeys(job.topics("ends", topics=[output])[output], -1)})
+    job.service.signal(signal.SIGCONT)
+    job.service.await_log("batch 1 settled")
+    job.feed(30, first=30)
+    assert job.service.wait() == 77 and "removes headers" in job.service.log(), job.service.log_tail()
 
 
 def test_an_output_that_has_kept_our_headers_is_not_read_again_when_topics_change(new_job, peer, proxied):
