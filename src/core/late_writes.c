@@ -2,6 +2,7 @@
 #include "core/late_writes.h"
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
 #include "core/output_scan.h"
@@ -178,10 +179,12 @@ bool late_writes_check_headers(struct recovery *recovery, struct err *err)
         ok = read_some(recovery, &spans[i], count - i < TOGETHER ? count - i : TOGETHER, err);
     }
     free(spans);
-    /* A slow broker holds no batch up, nor does one that lacks the record: it may be a former
-     * leader. A real loss is for R8, an output that lost records. The next batch is looked at. */
-    if (!ok &&
-        (err->kind == ERR_TEMPORARY || err->cause == RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE)) {
+    if (!ok && err->kind == ERR_TEMPORARY) {
+        return true; /* a slow broker holds no batch up: the next one is looked at */
+    }
+    /* A former leader may say so. A real loss is for R8, an output that lost records. */
+    if (!ok && err->cause == RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE) {
+        log_warning("%s; the job goes on, and tries again with the next batch", err->text);
         return true;
     }
     recovery->headers_checked = ok ? definition->id : 0;

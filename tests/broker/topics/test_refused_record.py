@@ -84,6 +84,7 @@ def test_a_record_that_the_broker_lacks_puts_that_look_off_until_the_next_batch(
     job.topics("delete_records", before={output: dict.fromkeys(job.topics("ends", topics=[output])[output], -1)})
     job.service.signal(signal.SIGCONT)
     job.service.await_log("batch 1 settled")
+    assert "can't be read back" in job.service.log(), job.service.log_tail()
     job.feed(30, first=30)
     assert job.service.wait() == 77 and "removes headers" in job.service.log(), job.service.log_tail()
 
