@@ -75,6 +75,15 @@ bool topics_outputs_arrange(struct topics *topics, const struct definition *defi
     return ok;
 }
 
+/* Its records went to a topic that was deleted since. The ids of error topics aren't watched. */
+static bool output_is_recreated(const struct topics *topics, const struct output *output,
+                                const struct topic_info *info)
+{
+    return info != NULL && output->next > 0 && info->topic_id[0] != '\0' &&
+           output->topic_id[0] != '\0' && strcmp(info->topic_id, output->topic_id) != 0 &&
+           definition_find_output(&topics->definition, output->topic) >= 0;
+}
+
 bool topics_outputs_store_one(const struct topics *topics, const struct output *output,
                               struct err *err)
 {
@@ -87,7 +96,10 @@ bool topics_outputs_store_one(const struct topics *topics, const struct output *
         .refreshed_wall_ms = clock_wall_ms(&topics->runtime->clock),
     };
 
-    if (info != NULL) {
+    /* Until a person decides, the old id tells each start and each command of the loss. */
+    if (output_is_recreated(topics, output, info)) {
+        memcpy(row.topic_id, output->topic_id, TOPIC_ID_SIZE);
+    } else if (info != NULL) {
         memcpy(row.topic_id, info->topic_id, TOPIC_ID_SIZE);
     }
     return ledger_output_put(topics->runtime->ledger, &row, err);
@@ -177,8 +189,7 @@ bool topics_outputs_check_ids(struct topics *topics, struct err *err)
         if (info != NULL && output->next <= 0 && topics->active->phase == PHASE_IDLE) {
             memcpy(output->topic_id, info->topic_id, TOPIC_ID_SIZE); /* it has lost nothing */
         }
-        if (info != NULL && output->next > 0 && info->topic_id[0] != '\0' &&
-            output->topic_id[0] != '\0' && strcmp(info->topic_id, output->topic_id) != 0) {
+        if (output_is_recreated(topics, output, info)) {
             return lost_refuse(topics, output, 0, err);
         }
     }

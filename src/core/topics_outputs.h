@@ -37,7 +37,7 @@ MUST_CHECK bool topics_outputs_take_end(const struct topics *topics, struct outp
 MUST_CHECK bool topics_outputs_check_losses(const struct topics *topics, struct err *err);
 
 /* The same error if an output topic was deleted and created again. Call it before a plan, and after
- * a settlement: its rows may have got the new id, so that no start would see the loss. */
+ * a settlement, which may be the last of a run. */
 MUST_CHECK bool topics_outputs_check_ids(struct topics *topics, struct err *err);
 
 /* T10, the skipped marker: markers_check has something to do for this output; or for none. */

@@ -91,8 +91,9 @@ static bool on_left(void *arg, struct survey_partition *partition,
         replay_copies_add(gap, &record, NULL);
     } else if (message->offset >= loss->found_offset && loss->is_aborted) {
         replay_copies_add(gap, &record, NULL);
-    } else if (record.offset > gap->last) {
-        gap->last = record.offset;
+    } else {
+        gap->first = record.offset < gap->first ? record.offset : gap->first;
+        gap->last = record.offset > gap->last ? record.offset : gap->last;
     }
     return true;
 }
@@ -338,7 +339,7 @@ static bool find_gaps(struct replay *replay, struct err *err)
     replay->may_duplicate = mem_array(outputs->count, sizeof(*replay->may_duplicate));
     replay->beginnings = mem_array(inputs->count, sizeof(*replay->beginnings));
     for (size_t i = 0; i < replay->gap_count; i++) {
-        replay->gaps[i] = (struct replay_gap){.last = -1, .later = -1};
+        replay->gaps[i] = (struct replay_gap){.last = -1, .first = INT64_MAX, .later = -1};
     }
     for (size_t i = 0; ok && i < inputs->count; i++) {
         ok =

@@ -69,7 +69,8 @@ static bool warn_of_old_topic(const struct replay *replay, size_t index, struct 
     }
     if (old_until > 0 && replay->beginnings[index].after_batch == 0) {
         answer_add(&survey->answer,
-                   "%s was created again. What was copied of the old topic isn't sent again.",
+                   "%s was created again. What was copied of the old topic isn't sent again, and "
+                   "some records of the new one may be left out.",
                    topic);
         survey->answer.lost.is_unknown = true;
     }
@@ -178,16 +179,39 @@ static void warn_of_duplicates(const struct replay *replay)
     }
 }
 
-/* The job has found it emptied, and yet it has settled records there. */
-static bool is_refilled(const struct replay *replay, size_t output)
+/* The input's lowest offset in the topic that begins with this output; INT64_MAX = none. */
+static int64_t oldest_copy(const struct replay *replay, size_t input, size_t output)
 {
-    const struct ledger_loss *loss = &replay->losses.items[output];
-    bool has_copy = false;
+    const struct survey_side *outputs = &replay->survey->partitions[SIDE_OUTPUTS];
+    int64_t oldest = INT64_MAX;
 
-    for (size_t i = 0; i < replay->survey->partitions[SIDE_INPUTS].count; i++) {
-        has_copy |= replay_gap(replay, i, output)->last >= 0;
+    do {
+        int64_t first = replay_gap(replay, input, output)->first;
+
+        oldest = first < oldest ? first : oldest;
+    } while (++output < outputs->count && !begins_topic(outputs, output));
+    return oldest;
+}
+
+/* That topic has copies of an input, but not of its oldest record. An interrupted call would have
+ * begun with that one. */
+static bool lacks_oldest(const struct replay *replay, size_t output)
+{
+    const struct survey *survey = replay->survey;
+
+    for (size_t i = 0; i < survey->partitions[SIDE_INPUTS].count; i++) {
+        const struct survey_partition *input = &survey->partitions[SIDE_INPUTS].items[i];
+        int64_t began = replay->beginnings[i].offset;
+        int64_t start = input->log[OFFSET_LOG_START];
+        int64_t from = ledger_skipped_pass(&survey->skipped, input->topic, input->partition,
+                                           began > start ? began : start);
+        int64_t oldest = oldest_copy(replay, i, output);
+
+        if (from < oldest && oldest < INT64_MAX) {
+            return true;
+        }
     }
-    return has_copy && loss->found_offset == 0 && !loss->is_aborted;
+    return false;
 }
 
 /* The ledger has records in both the old topic and the new one: the job has seen the loss late, or
@@ -201,9 +225,10 @@ static void warn_of_newer_copies(const struct replay *replay)
         const struct survey_partition *output = &outputs->items[o];
 
         is_told &= !begins_topic(outputs, o);
-        if (!is_told && (output->is_other || is_refilled(replay, o)) &&
-            losses_had_records(output) &&
-            strcmp(output->output->topic_id, survey_topic_id(output)) == 0) {
+        if (!is_told && output->is_other &&
+            ((begins_topic(outputs, o) && lacks_oldest(replay, o)) ||
+             (losses_had_records(output) &&
+              strcmp(output->output->topic_id, survey_topic_id(output)) == 0))) {
             is_told = true;
             answer_add(
                 &replay->survey->answer,

@@ -187,8 +187,9 @@ def test_nor_are_those_that_were_asked_for_during_a_batch(behind_proxy):
     assert max(day.got()) < 15, day.told()
 
 
-def test_the_last_batch_before_a_stop_does_not_hide_a_recreated_output(behind_proxy):
-    """Others have filled it. The batch goes there, and the job learns the new id before it stores the batch's end."""
+@pytest.mark.parametrize("answer_s", [0, 0.3])
+def test_the_last_batch_before_a_stop_does_not_hide_a_recreated_output(behind_proxy, answer_s):
+    """Others have filled it, and the batch goes there. After a late answer, the job has the new id when it settles."""
     day, proxy, _ = behind_proxy
     day.send(5)
     day.start(failpoint="plan-after-commit:stop")
@@ -196,10 +197,11 @@ def test_the_last_batch_before_a_stop_does_not_hide_a_recreated_output(behind_pr
     day.recreate_output()
     day.topics("feed", topics={day.output: [0]}, count=100, seed=5)
     time.sleep(0.2)
-    proxy.add(delay(answer_s=0.3), api=Api.PRODUCE, times=1)
+    proxy.add(delay(answer_s=answer_s), api=Api.PRODUCE, times=1)
     day.service.signal(signal.SIGCONT)
     day.service.await_log("batch 2 settled")
     day.service.signal(signal.SIGTERM)
     day.finish()
+    day.run_sql("DELETE FROM oncesink_loss")    # as after a kill just behind the settlement
     assert day.run() == 77 and "has lost records" in day.warnings, day.told()
     assert "The job has gone on with the new" in day.tool("replay").text, day.told()

@@ -715,7 +715,7 @@ def test_sending_again_goes_on_where_it_was_killed(new_job, topics):
         killed = recover("replay", job.service.file, "--yes", failpoint=failpoint)
         assert killed.code == -9, killed
     done = follow(job.service, "replay")
-    assert "15,000 records were sent again" in done.text, done
+    assert "15,000 records were sent again" in done.text and "has gone on" not in done.text, done
     job.isolation = "read_committed"    # others see what the killed call had begun
     finish(job, 35_000)
 
