@@ -184,7 +184,7 @@ bool late_writes_check_headers(struct recovery *recovery, struct err *err)
     }
     /* A former leader may say so. A real loss is for R8, an output that lost records. */
     if (!ok && err->cause == RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE) {
-        log_warning("%s; the job goes on, and tries again with the next batch", err->text);
+        log_warning("the check of headers waits for the next batch: %s", err->text);
         return true;
     }
     recovery->headers_checked = ok ? definition->id : 0;
