@@ -96,7 +96,7 @@ bool topics_outputs_store_one(const struct topics *topics, const struct output *
         .refreshed_wall_ms = clock_wall_ms(&topics->runtime->clock),
     };
 
-    /* Until a person decides, the old id tells each start and each command of the loss. */
+    /* After a kill, only the old id tells the next start of the loss. */
     if (output_is_recreated(topics, output, info)) {
         memcpy(row.topic_id, output->topic_id, TOPIC_ID_SIZE);
     } else if (info != NULL) {

@@ -193,18 +193,19 @@ static int64_t oldest_copy(const struct replay *replay, size_t input, size_t out
     return oldest;
 }
 
-/* That topic has copies of an input, but not of its oldest record. An interrupted call would have
- * begun with that one. */
+/* That topic was emptied. It has copies of an input again, but not of its first offset. */
 static bool lacks_oldest(const struct replay *replay, size_t output)
 {
     const struct survey *survey = replay->survey;
+    const struct ledger_loss *loss = &replay->losses.items[output];
 
+    if (loss->found_offset > 0 || loss->is_aborted) {
+        return false;
+    }
     for (size_t i = 0; i < survey->partitions[SIDE_INPUTS].count; i++) {
         const struct survey_partition *input = &survey->partitions[SIDE_INPUTS].items[i];
-        int64_t began = replay->beginnings[i].offset;
-        int64_t start = input->log[OFFSET_LOG_START];
         int64_t from = ledger_skipped_pass(&survey->skipped, input->topic, input->partition,
-                                           began > start ? began : start);
+                                           replay->beginnings[i].offset);
         int64_t oldest = oldest_copy(replay, i, output);
 
         if (from < oldest && oldest < INT64_MAX) {
@@ -214,27 +215,30 @@ static bool lacks_oldest(const struct replay *replay, size_t output)
     return false;
 }
 
-/* The ledger has records in both the old topic and the new one: the job has seen the loss late, or
- * an earlier release has missed it. A gap begins after the newest copy. */
+/* The ledger has records in both the old topic and the new one: an earlier release has missed the
+ * loss. */
+static bool has_both_topics(const struct survey_partition *output)
+{
+    return output->is_other && losses_had_records(output) &&
+           strcmp(output->output->topic_id, survey_topic_id(output)) == 0;
+}
+
+/* A gap begins after the newest copy. That misses records if the job has seen the loss late.
+ * Nothing tells its copies from those of an interrupted call. */
 static void warn_of_newer_copies(const struct replay *replay)
 {
     const struct survey_side *outputs = &replay->survey->partitions[SIDE_OUTPUTS];
     bool is_told = false;
 
     for (size_t o = 0; o < outputs->count; o++) {
-        const struct survey_partition *output = &outputs->items[o];
-
         is_told &= !begins_topic(outputs, o);
-        if (!is_told && output->is_other &&
-            ((begins_topic(outputs, o) && lacks_oldest(replay, o)) ||
-             (losses_had_records(output) &&
-              strcmp(output->output->topic_id, survey_topic_id(output)) == 0))) {
+        if (!is_told && (has_both_topics(&outputs->items[o]) ||
+                         (begins_topic(outputs, o) && lacks_oldest(replay, o)))) {
             is_told = true;
-            answer_add(
-                &replay->survey->answer,
-                "The job has gone on with the new '%s'. Records that are older than its copies "
-                "there aren't sent. audit names them; rewind --to sends them, with duplicates.",
-                output->topic);
+            answer_add(&replay->survey->answer,
+                       "'%s' has copies from after its loss, and older records aren't sent. If "
+                       "audit names some afterwards, rewind --to sends them, with duplicates.",
+                       outputs->items[o].topic);
             replay->survey->answer.lost.is_unknown = true;
         }
     }

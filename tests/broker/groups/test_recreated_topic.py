@@ -204,4 +204,7 @@ def test_the_last_batch_before_a_stop_does_not_hide_a_recreated_output(behind_pr
     day.finish()
     day.run_sql("DELETE FROM oncesink_loss")    # as after a kill just behind the settlement
     assert day.run() == 77 and "has lost records" in day.warnings, day.told()
-    assert "The job has gone on with the new" in day.tool("replay").text, day.told()
+    assert "older records aren't sent" in day.tool("replay").text, day.told()
+    day.run_sql("UPDATE oncesink_output SET topic_id = ''")     # nor does it need the id, which 0.7 has overwritten
+    day.expire_input()
+    assert "An unknown number of records may be lost" in day.tool("replay", "--yes").text, day.told()

@@ -154,7 +154,7 @@ def test_a_partition_that_the_new_topic_lacks_is_a_loss(new_job, topics, mode, c
     job = make(new_job, mode)
     lose_the_only_partition_with_records(job, topics)
     refuse_to_run(job, "[1] has lost records")
-    assert "has gone on" not in do(command, job.service.ledger, job.service.file).text
+    assert "older records" not in do(command, job.service.ledger, job.service.file).text
     run_to_end(job)
     assert values_of(job, topics) == (["bbbb"] if command == "accept-loss" else ["aaaa", "bbbb"])
 
@@ -182,7 +182,7 @@ def test_a_job_that_has_missed_that_loss_goes_on_and_replay_warns(new_job, topic
         with contextlib.closing(sqlite3.connect(job.service.ledger)) as ledger, ledger:
             ledger.execute("UPDATE oncesink_output SET next_offset = ? WHERE partition = 1", (place,))
         run_to_end(job)
-    assert "The job has gone on with the new" in recover("replay", job.service.file).text
+    assert "older records aren't sent" in recover("replay", job.service.file).text
     assert "[1] offset 0 of batch 1 isn't in the outputs" in recover("audit", job.service.file).text
 
 
@@ -715,7 +715,7 @@ def test_sending_again_goes_on_where_it_was_killed(new_job, topics):
         killed = recover("replay", job.service.file, "--yes", failpoint=failpoint)
         assert killed.code == -9, killed
     done = follow(job.service, "replay")
-    assert "15,000 records were sent again" in done.text and "has gone on" not in done.text, done
+    assert "15,000 records were sent again" in done.text and "older records" not in done.text, done
     job.isolation = "read_committed"    # others see what the killed call had begun
     finish(job, 35_000)
 
