@@ -513,6 +513,8 @@ def at_random(mode, open_play, seconds, seed):
                 events["kills"] += 1
             play.proxy.remove(rule)
             events["answers"] += len(rule.hits)
+        if not play.await_batches():    # the last answers may still end the job
+            judge_end(service, given)
         events["batches"] = play.settled()
         events["records"] = play.end()
         return events
