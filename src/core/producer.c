@@ -67,7 +67,6 @@ bool producer_new(const struct producer_options *options, struct producer **prod
 
     producer->fd = -1;
     producer->outputs = options->outputs;
-    producer->first_alone = !options->transactional && !client_sends_in_order();
     resend_guard_init(&producer->resend_guard, options->config, options->brokers);
     send_window_init(&producer->window,
                      &(struct send_window_options){
@@ -139,7 +138,6 @@ void producer_free(struct producer *producer)
     for (size_t i = 0; i < producer->topic_count; i++) {
         free(producer->topics[i]->name);
         free(producer->topics[i]->outputs);
-        free(producer->topics[i]->heard_ms);
         free(producer->topics[i]);
     }
     bundles_free(producer->bundles);
@@ -155,14 +153,14 @@ void producer_free(struct producer *producer)
 void producer_hold(struct producer *producer)
 {
     assert(producer->in_flight == 0);
-    client_hold_sending(producer->handle, true);
+    rd_kafka_produce_hold(producer->handle, true);
     producer->holding = true;
 }
 
 void producer_release(struct producer *producer)
 {
     if (producer->holding) {
-        client_hold_sending(producer->handle, false);
+        rd_kafka_produce_hold(producer->handle, false);
         producer->holding = false;
     }
 }

@@ -98,8 +98,7 @@ enum producer_answer producer_add(struct producer *producer, struct output_recor
                                   struct err *err);
 
 /* Records that are added from now on aren't sent before producer_release. No record may be on its
- * way, and neither producer_flush nor producer_drain may be called meanwhile. Only if
- * client_can_hold_sending. */
+ * way, and neither producer_flush nor producer_drain may be called meanwhile. */
 void producer_hold(struct producer *producer);
 void producer_release(struct producer *producer); /* does nothing when nothing is held */
 

@@ -2,11 +2,10 @@
  *
  *     is there room for it? ─► its topic's handle ─► into a bundle, or given alone ─► in flight
  *
- * There is no room while the send window is full, while the record would run too far ahead of
- * others, or while its partition's first record is under way (R1, one request at a time). */
+ * There is no room while the send window is full, or while the record would run too far ahead of
+ * others. */
 #include "core/producer_internal.h"
 
-#include "base/clock.h"
 #include "base/mem.h"
 #include "kafka/client.h"
 #include "kafka/sent_record.h"
@@ -14,14 +13,6 @@
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
-
-enum {
-    /* R1, one request at a time: brokers forget a producer that is silent for a day
-     * (producer.id.expiration.ms). After old records they may forget it at any moment (R9, the
-     * forgotten producer). */
-    FORGOTTEN_MS = 12 * 3600 * 1000,
-    FORGOTTEN_OLD_MS = 2000,
-};
 
 /* ---- bundles ---- */
 
@@ -111,11 +102,8 @@ static void note_output(struct producer_topic *topic, int32_t partition, size_t 
 {
     if (partition >= topic->partitions) {
         topic->outputs = mem_grow(topic->outputs, (size_t)partition + 1, sizeof(*topic->outputs));
-        topic->heard_ms =
-            mem_grow(topic->heard_ms, (size_t)partition + 1, sizeof(*topic->heard_ms));
         for (int32_t p = topic->partitions; p <= partition; p++) {
             topic->outputs[p] = SIZE_MAX;
-            topic->heard_ms[p] = NEVER_HEARD;
         }
         topic->partitions = partition + 1;
     }
@@ -141,24 +129,6 @@ static struct producer_topic *topic_of(struct producer *producer, size_t output)
     return producer->topic_of[output];
 }
 
-/* R1, one request at a time. An unpatched librdkafka keeps a partition's requests in order only
- * while its leader stays. A new leader could get the second request before the first, and would
- * accept it from a producer that it doesn't know. So the first record is acknowledged before the
- * partition gets another. */
-static void note_first(struct producer *producer, int64_t *heard_ms)
-{
-    int64_t silence_ms_max = producer->has_sent_old ? FORGOTTEN_OLD_MS : FORGOTTEN_MS;
-
-    if (!producer->first_alone) {
-        return;
-    }
-    if (*heard_ms == NEVER_HEARD || CLOCK_SYSTEM.boot_ms(NULL) - *heard_ms > silence_ms_max) {
-        *heard_ms = FIRST_UNDER_WAY;
-    }
-    producer->has_sent_old =
-        producer->has_sent_old || resend_guard_has_old(&producer->resend_guard);
-}
-
 /* A copied record that waits for its partition holds the memory of the answer that it came in. So
  * the others may not run far ahead of it. A *lap* is as many records as fill the largest window,
  * and only two laps are on their way. False: this lap is full, and the one before still waits. */
@@ -172,14 +142,6 @@ static bool find_lap(struct producer *producer)
         producer->in_lap_before = producer->in_flight;
     }
     return producer->lap_bytes < bytes_max;
-}
-
-static enum producer_answer refuse(const struct output *to, rd_kafka_resp_err_t code,
-                                   const char *why, struct err *err)
-{
-    err_set(err, ERR_CONTENT, (int)code, "'%s'[%d] can't take it: %s", to->topic,
-            (int)to->partition, why);
-    return PRODUCER_REFUSED;
 }
 
 enum producer_answer producer_add(struct producer *producer, struct output_record *record,
@@ -199,16 +161,9 @@ enum producer_answer producer_add(struct producer *producer, struct output_recor
     sent_record_complete(record);
     cost = sent_record_cost(record, producer->owner.keeps_input);
     topic = topic_of(producer, record->output);
-    if (!send_window_takes(&producer->window, cost) || !find_lap(producer) ||
-        topic->heard_ms[to->partition] == FIRST_UNDER_WAY) {
+    if (!send_window_takes(&producer->window, cost) || !find_lap(producer)) {
         return PRODUCER_FULL;
     }
-#ifndef ONCESINK_RDKAFKA_TIMESTAMP_ZERO
-    if (record->timestamp_ms == 0) {
-        return refuse(to, RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP,
-                      "this build's librdkafka can't send a timestamp of 0", err);
-    }
-#endif
     if (producer->in_flight == 0) {
         resend_guard_reset(&producer->resend_guard);
     }
@@ -227,7 +182,6 @@ enum producer_answer producer_add(struct producer *producer, struct output_recor
         error = sent_record_give(producer->handle, topic->handle, to->partition, record);
     }
     if (error == NULL) {
-        note_first(producer, &topic->heard_ms[to->partition]);
         record->headers = NULL;
         producer->in_flight++;
         producer->lap_bytes += cost;
@@ -237,7 +191,9 @@ enum producer_answer producer_add(struct producer *producer, struct output_recor
     if (rd_kafka_error_code(error) == RD_KAFKA_RESP_ERR__QUEUE_FULL) {
         answer = PRODUCER_FULL;
     } else if (client_errors_kind(rd_kafka_error_code(error)) == ERR_CONTENT) {
-        answer = refuse(to, rd_kafka_error_code(error), rd_kafka_error_string(error), err);
+        err_set(err, ERR_CONTENT, (int)rd_kafka_error_code(error), "'%s'[%d] can't take it: %s",
+                to->topic, (int)to->partition, rd_kafka_error_string(error));
+        answer = PRODUCER_REFUSED;
     } else {
         producer_look_for_fatal(producer); /* its error says more than this one */
         producer_break(producer, rd_kafka_error_code(error), to->topic, to->partition,

@@ -13,15 +13,9 @@
 struct producer_topic {
     rd_kafka_topic_t *handle;
     char *name;
-    size_t *outputs;   /* partition → index into the outputs */
-    int64_t *heard_ms; /* partition → when it last acknowledged a record, by the boot clock */
+    size_t *outputs; /* partition → index into the outputs */
     int32_t partitions;
 };
-
-/* Of heard_ms. */
-#define NEVER_HEARD INT64_MIN
-/* the partition takes no other record (R1, one request at a time) */
-#define FIRST_UNDER_WAY INT64_MAX
 
 struct producer {
     rd_kafka_t *handle;
@@ -42,9 +36,6 @@ struct producer {
     uint64_t in_lap_before;    /* records in flight that are of the lap before */
     bool is_odd_lap;           /* a report tells its lap by that */
     bool holding;              /* producer_hold */
-    bool first_alone; /* R1, one request at a time: a partition's first record travels alone */
-    /* then: brokers may forget this producer at any time (R9, the forgotten producer) */
-    bool has_sent_old;
     bool broken;
     bool by_content;    /* a refusal for content has broken it */
     struct err trouble; /* what has broken it */

@@ -18,7 +18,6 @@
  * its records. */
 #include "core/producer_internal.h"
 
-#include "base/clock.h"
 #include "base/mem.h"
 #include "kafka/sent_record.h"
 #include "kafka/client.h"
@@ -171,8 +170,6 @@ static void producer_note_report(struct producer *producer, const struct produce
     } else if (producer->unknown > 0) { /* there may be a hole before it */
         producer->unknown++;
     } else if (outputs_delivered(&producer->outputs->items[output], report->offset)) {
-        topic->heard_ms[report->partition] =
-            producer->first_alone ? CLOCK_SYSTEM.boot_ms(NULL) : NEVER_HEARD;
         delivered_add(producer->delivered, origin.range, output, origin.offset, origin.index);
     } else {
         note_loss(producer, report);

@@ -13,7 +13,6 @@
 #include "core/delivery_producer.h"
 #include "core/keeper.h"
 #include "core/topics_outputs.h"
-#include "kafka/client.h"
 #include "parts/members/members.h"
 
 #include <stdlib.h>
@@ -178,9 +177,7 @@ static bool settle_steps(void *arg, struct err *err)
 /* True: the job may go on while the disk still writes the settlement. */
 static bool may_sync_later(const struct settling *settling)
 {
-    const struct keeper *keeper = settling->job->topics.keeper;
-
-    if (!keeper->stores_plans) {
+    if (!settling->job->topics.keeper->stores_plans) {
         return true; /* the ledger is only a diary: its next entry waits for this one */
     }
     if (settling->next.range_count == 0) {
@@ -188,7 +185,7 @@ static bool may_sync_later(const struct settling *settling)
     }
     /* The next batch waits for the disk: a transaction with its commit (T8, the group leads), an
      * idempotent producer with its first record (R0, the stored definition). */
-    return !keeper->reads_outputs || client_can_hold_sending();
+    return true;
 }
 
 static bool commit(struct settling *settling, struct err *err)

@@ -44,8 +44,7 @@ static int64_t lead_ms(const struct source *source)
            (LEAD_ROUND_TRIPS + bytes / BYTES_A_ROUND_TRIP) * source->round_trip_ms;
 }
 
-/* Whoever tunes the fetches gets them as they are. Without our patches, librdkafka may crash when
- * it often stops to fetch. */
+/* Whoever tunes the fetches gets them as they are. */
 static bool may_pause(const struct source *source)
 {
     const int64_t partitions = (int64_t)source->consumers[0]->assigned;
@@ -53,7 +52,7 @@ static bool may_pause(const struct source *source)
     return source->consumer_count == 1 && source->pace == SOURCE_BETWEEN &&
            source->config->batch_interval_ms <= INTERVAL_MS_MAX &&
            source->batch_offsets >= RECORDS_MIN &&
-           source->batch_offsets >= PARTITION_RECORDS_MIN * partitions && client_is_patched() &&
+           source->batch_offsets >= PARTITION_RECORDS_MIN * partitions &&
            client_conf_value(source->config, CLIENT_INPUT, "fetch.min.bytes") == NULL &&
            client_conf_value(source->config, CLIENT_INPUT, "fetch.wait.max.ms") == NULL;
 }

@@ -46,10 +46,6 @@ static void *slot_of(const struct bundle *bundle, int32_t index)
 
 /* ---- librdkafka ---- */
 
-#if defined(ONCESINK_RDKAFKA_PRODUCE_BUNDLE) && defined(ONCESINK_RDKAFKA_TIMESTAMP_ZERO)
-
-static const bool CAN_BUNDLE = true;
-
 /* These two run in a broker's thread, and again if the request is sent again. */
 static void give_made(void *opaque, int32_t index, rd_kafka_bundled_t *bundled)
 {
@@ -110,24 +106,6 @@ static size_t headers_size(const rd_kafka_headers_t *headers)
     return headers == NULL ? 0 : rd_kafka_headers_wire_size(headers);
 }
 
-#else
-
-static const bool CAN_BUNDLE = false; /* so nobody calls these */
-
-rd_kafka_error_t *bundle_give(struct bundle *bundle)
-{
-    (void)bundle;
-    abort();
-}
-
-static size_t headers_size(const rd_kafka_headers_t *headers)
-{
-    (void)headers;
-    abort();
-}
-
-#endif
-
 static int64_t number_set(const rd_kafka_conf_t *conf, const char *name)
 {
     char text[32] = "";
@@ -151,7 +129,7 @@ struct bundles *bundles_new(rd_kafka_t *producer, record_maker *make, const void
     const rd_kafka_conf_t *conf = rd_kafka_conf(producer);
     struct bundles *bundles;
 
-    if (!CAN_BUNDLE || has_plugins(conf)) {
+    if (has_plugins(conf)) {
         return NULL;
     }
     bundles = mem_zero(sizeof(*bundles));

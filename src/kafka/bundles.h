@@ -33,7 +33,7 @@ struct bundle {
 };
 
 /* `make`: NULL = records come whole; else only with `output`, `later_size` and `cookie`.
- * Returns NULL if this producer takes no bundles. */
+ * Returns NULL if this producer takes no bundles, since it has plugins. */
 struct bundles *bundles_new(rd_kafka_t *producer, record_maker *make, const void *make_arg);
 void bundles_free(struct bundles *bundles); /* after each of its bundles; accepts NULL */
 

@@ -4,9 +4,8 @@
  *     BROKER: TOPIC [0]: MessageSet with 30 message(s) (…) encountered error: WORDS (actions …)
  *
  * An interceptor doesn't see a partition's error code. A delivery report comes too late, and calls
- * a record "not persisted" whose leader has written it and then stepped down. A patch wouldn't
- * guard those who use their system's library. tests/flow/test_producer.c fails with a library that
- * has no such line. */
+ * a record "not persisted" whose leader has written it and then stepped down.
+ * tests/flow/test_producer.c fails with a version of librdkafka that has no such line. */
 #include "kafka/resend_guard.h"
 
 #include "base/clock.h"
@@ -48,7 +47,8 @@ void resend_guard_reset(struct resend_guard *resend_guard)
     resend_guard_learn_age(resend_guard);
 }
 
-bool resend_guard_has_old(const struct resend_guard *resend_guard)
+/* May a broker forget the producer over a record that was added? Any thread. */
+static bool resend_guard_has_old(const struct resend_guard *resend_guard)
 {
     return resend_guard->oldest_ms < CLOCK_SYSTEM.wall_ms(NULL) - resend_guard->age_ms_max;
 }

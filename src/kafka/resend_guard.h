@@ -47,9 +47,6 @@ static inline void resend_guard_add(struct resend_guard *resend_guard, int64_t t
     }
 }
 
-/* May a broker forget the producer over a record that was added? Any thread. */
-bool resend_guard_has_old(const struct resend_guard *resend_guard);
-
 /* Takes each log line of a producer (client_options.hear), on the thread that writes it. May end
  * the producer. Passes the line on to client_log; a debug line only if the user has set `debug`. */
 void resend_guard_hear(struct resend_guard *resend_guard, const rd_kafka_t *producer, int level,

@@ -22,7 +22,7 @@ static uint64_t cost_of(size_t key_size, size_t value_size, const rd_kafka_heade
 
     for (size_t i = 0;
          headers != NULL && rd_kafka_header_get_all(headers, i, &name, &value, &size) == 0; i++) {
-        /* A report has ours among them, if the library can only take one list. */
+        /* A report has ours among them: sent_record_give hands over one list. */
         bytes += strcmp(name, PROVENANCE_HEADER) == 0 ? 0 : strlen(name) + size;
     }
     return OUTPUT_COST + bytes + (keeps_input ? INPUT_COST + bytes : 0);

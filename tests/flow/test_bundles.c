@@ -27,14 +27,6 @@ struct sending {
 
 static bool is_made_later; /* all tests run with each value */
 
-/* An unpatched librdkafka takes each record whole, and at once. */
-static void skip_without_bundles(void)
-{
-#ifndef ONCESINK_RDKAFKA_PRODUCE_BUNDLE
-    skip();
-#endif
-}
-
 static int number_of(const struct sending *sending, const void *cookie)
 {
     return (int)((const int *)cookie - sending->released);
@@ -102,9 +94,6 @@ static void sending_open(struct sending *sending, struct mock *mock, size_t batc
         .config = &mock->config, .outputs = &sending->outputs, .batch_bytes_max = batch_bytes_max};
     struct err err = {.kind = ERR_NONE};
 
-    if (is_made_later) {
-        skip_without_bundles();
-    }
     *sending = (struct sending){.mock = mock};
     snprintf(sending->topic, sizeof(sending->topic), "out%d", topics++);
     mock_topic(mock, sending->topic, PARTITIONS);
@@ -277,7 +266,6 @@ static void a_purge_takes_the_open_bundles_too(void **state)
     struct sending sending;
     struct err err = {.kind = ERR_NONE};
 
-    skip_without_bundles();
     sending_open(&sending, *state, 0);
     add(&sending, 0, 0);
     assert_true(drain(&sending, &err));
@@ -296,7 +284,6 @@ static void nothing_is_sent_behind_a_bundle_that_was_not_taken(void **state)
     struct sending sending;
     struct err err = {.kind = ERR_NONE};
 
-    skip_without_bundles();
     sending_open(&sending, *state, 0);
     add(&sending, 0, 0);
     assert_true(drain(&sending, &err)); /* now it knows the partitions */

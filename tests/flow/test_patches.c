@@ -12,13 +12,6 @@
 
 enum { WAIT_MS_MAX = 120000, REFUSALS = 100, REMOVALS = 100, DAY_S = 86400 };
 
-static void need_patches(void)
-{
-#ifdef ONCESINK_RDKAFKA_STOCK
-    skip();
-#endif
-}
-
 static void conf_set(rd_kafka_conf_t *conf, const char *name, const char *value)
 {
     assert_int_equal(rd_kafka_conf_set(conf, name, value, NULL, 0), RD_KAFKA_CONF_OK);
@@ -36,7 +29,6 @@ static void a_refused_client_leaves_its_interceptors_to_the_configuration(void *
     int destroyed = 0;
 
     (void)state;
-    need_patches();
     for (int round = 0; round < REFUSALS; round++) {
         rd_kafka_conf_t *conf = rd_kafka_conf_new();
         char text[256];
@@ -59,7 +51,6 @@ static void a_topic_with_an_error_may_list_unknown_partitions(void **state)
     struct mock *mock;
 
     (void)state;
-    need_patches();
     mock = mock_new(1);
     mock_topic(mock, "in", 2);
     mock_topic(mock, "first", 1);
@@ -116,7 +107,6 @@ static void a_partition_may_be_removed_again_before_its_fetcher_has_stopped(void
     pthread_t other;
 
     (void)state;
-    need_patches();
     mock = mock_new(1);
     mock_topic(mock, "in", 1);
     conf = rd_kafka_conf_new();
@@ -225,7 +215,6 @@ static bool client_accepts(const char *broker, const char *host)
 static void a_host_name_may_end_in_a_dot(void **state)
 {
     (void)state;
-    need_patches();
     (void)signal(SIGPIPE, SIG_IGN);
     assert_true(client_accepts("kafka.test", "kafka.test"));
     assert_true(client_accepts("kafka.test.", "kafka.test"));

@@ -1,17 +1,13 @@
-/* The producer: what it takes while a partition's first record is on its way (R1), and which
- * requests it doesn't repeat (R9). */
+/* The producer: which requests it doesn't repeat (R9, the forgotten producer). */
 #include "support_mock.h"
 
 #include "base/clock.h"
 #include "core/producer.h"
 
-#include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
-enum { PARTITIONS = 2, DRAIN_MS = 120000, MINUTE_MS = 60000, DAY_MS = 24 * 60 * MINUTE_MS };
+enum { PARTITIONS = 2, DRAIN_MS = 120000, DAY_MS = 24 * 3600 * 1000 };
 
-static char clock_jump[] = "/tmp/oncesink-producer-XXXXXX";
 static int cookies[2];
 
 static void origin(void *arg, const void *cookie, struct record_origin *origin_out)
@@ -83,48 +79,6 @@ static void drain(struct sending *sending)
     }
 }
 
-/* What a partition answers to the second record after a silence. */
-static enum producer_answer second_after(struct sending *sending, int silence_ms)
-{
-    static int ahead_ms;
-    FILE *jump = fopen(clock_jump, "we");
-    enum producer_answer answer;
-
-    assert_non_null(jump);
-    ahead_ms += silence_ms;
-    fprintf(jump, "%d\n", ahead_ms);
-    assert_int_equal(fclose(jump), 0);
-    assert_int_equal(add(sending, 0), PRODUCER_TAKEN);
-    answer = add(sending, 0);
-    drain(sending);
-    return answer;
-}
-
-/* With a librdkafka that doesn't keep a partition's requests in order by itself. The first record
- * is a new producer's, and one after a silence in which brokers may have forgotten the producer. */
-static void a_partition_takes_nothing_behind_its_first_record(void **state)
-{
-    const enum producer_answer behind = client_sends_in_order() ? PRODUCER_TAKEN : PRODUCER_FULL;
-    struct sending sending;
-
-    sending_init(&sending, *state, CLOCK_SYSTEM.wall_ms(NULL));
-    assert_int_equal(add(&sending, 0), PRODUCER_TAKEN);
-    assert_int_equal(add(&sending, 0), behind);
-    assert_int_equal(add(&sending, 1), PRODUCER_TAKEN);
-    drain(&sending);
-    assert_int_equal(second_after(&sending, MINUTE_MS), PRODUCER_TAKEN);
-#ifdef ONCESINK_FAILPOINTS /* only then does the clock jump */
-    assert_int_equal(second_after(&sending, DAY_MS), behind);
-
-    sending.timestamp_ms -= DAY_MS;
-    assert_int_equal(add(&sending, 0), PRODUCER_TAKEN);
-    drain(&sending);
-    sending.timestamp_ms += DAY_MS;
-    assert_int_equal(second_after(&sending, MINUTE_MS), behind);
-#endif
-    sending_deinit(&sending);
-}
-
 static void a_request_in_doubt_is_repeated_only_with_young_records(void **state)
 {
     enum { PRODUCE = 0 };
@@ -168,8 +122,6 @@ static void a_request_in_doubt_is_repeated_only_with_young_records(void **state)
 
 static int set_up(void **state)
 {
-    close(mkstemp(clock_jump));
-    setenv("ONCESINK_CLOCK_JUMP", clock_jump, 1);
     *state = mock_new(1);
     mock_topic(*state, "out", PARTITIONS);
     return 0;
@@ -178,13 +130,12 @@ static int set_up(void **state)
 static int tear_down(void **state)
 {
     mock_free(*state);
-    return unlink(clock_jump);
+    return 0;
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_partition_takes_nothing_behind_its_first_record),
         cmocka_unit_test(a_request_in_doubt_is_repeated_only_with_young_records),
     };
 

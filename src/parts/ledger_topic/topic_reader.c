@@ -217,8 +217,8 @@ static bool topic_read(struct ledger_topic *it, struct offset_span span, struct 
                                             : "it has changed, or brokers are away; start again");
 }
 
-/* One wrong sum doesn't prove that the topic is damaged. Without our patch aborted-twice,
- * librdkafka may skip committed pages while the log cleaner replaces segments. */
+/* A wrong sum has grave consequences, so a second reading must confirm it. The log cleaner may have
+ * replaced segments during the first one. */
 bool topic_read_image(struct ledger_topic *it, const struct ledger_head *head,
                       struct offset_span log, struct ledger_restore *restore, struct err *err)
 {

@@ -27,7 +27,6 @@
 #include "base/strlist.h"
 #include "base/wait.h"
 #include "core/keeper.h"
-#include "kafka/client.h"
 #include "ledger/ledger_cache.h"
 #include "ledger/ledger_database.h"
 #include "parts/stage/bad_records.h"
@@ -398,8 +397,8 @@ static bool staging_mend(struct staging *staging, stage_table_creator *create, s
 static bool staging_commit(struct staging *staging, stage_table_creator *create, struct err *err)
 {
     struct job *job = staging->job;
-    /* The disk may still be writing when this returns, if the producer can hold records back. */
-    bool syncs_later = !is_in_memory(staging) && client_can_hold_sending();
+    /* The disk may still be writing when this returns: the producer holds records back. */
+    bool syncs_later = !is_in_memory(staging);
 
     for (;;) {
         bool is_committed =
