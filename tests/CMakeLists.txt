@@ -12,6 +12,9 @@ endmacro()
 
 # ── benches ─────────────────────────────────────────────────────────────────────────────────────
 
+# A librdkafka without our patches, for the programs that we compare with: `tools/setup bench`.
+find_root("" librdkafka-stock-2.8.* rdkafka_stock_root)
+
 file(GLOB benches CONFIGURE_DEPENDS bench/*.c)
 foreach(bench IN LISTS benches)
   add_program(bench ${bench} bench)

@@ -1,7 +1,8 @@
 """All C files compile for arm64 without a warning, and the unit tests pass under qemu.
 
 The cross compiler and the libraries are those of a bare Debian 13, so this machine gets no foreign
-architecture. qemu keeps the host's order of memory accesses: a missing barrier doesn't show here.
+architecture. CMake builds librdkafka with that compiler. qemu keeps the host's order of memory
+accesses: a missing barrier doesn't show here.
 """
 
 import shutil
@@ -9,9 +10,9 @@ import shutil
 from bare_debian import BareDebian
 from machine import CHECKOUT
 
-TOOLS = "cmake gcc-aarch64-linux-gnu libc6-dev-arm64-cross ninja-build pkgconf-bin qemu-user"
+TOOLS = "cmake g++-aarch64-linux-gnu libc6-dev-arm64-cross ninja-build patch pkgconf-bin qemu-user"
 FOR_ARM64 = """libcmocka-dev libcurl4-openssl-dev libjemalloc-dev liblz4-dev libmicrohttpd-dev libpq-dev
-    librdkafka-dev libsasl2-dev libsqlite3-dev libssl-dev libyyjson-dev pkgconf zlib1g-dev""".split()
+    libsasl2-dev libsqlite3-dev libssl-dev libyyjson-dev libzstd-dev pkgconf zlib1g-dev""".split()
 STEP_S_MAX = 3000
 READS = "c"     # for resume.py
 

@@ -1,7 +1,9 @@
 # Finds what Oncesink is built on. Included by the top CMakeLists.txt.
 #
 # A library comes from the folder that an option names, else from tools/setup, else from the system.
-# All are looked for before CMake gives up, so that one run names every package to install.
+# librdkafka never comes from the system, since it needs our patches. tools/library builds it if
+# necessary, and yyjson too. All others are looked for first, so that one run names every package to
+# install.
 
 set(summary "")
 set(lacking_apt "")
@@ -45,7 +47,9 @@ macro(static_library name root)
   target_link_libraries(${name} INTERFACE ${name}_archive)
 endmacro()
 
-if(NOT "$ENV{XDG_CACHE_HOME}" STREQUAL "")
+if(CMAKE_CROSSCOMPILING)
+  set(setup_cache ${CMAKE_BINARY_DIR}/libraries) # those of tools/setup are for this machine
+elseif(NOT "$ENV{XDG_CACHE_HOME}" STREQUAL "")
   set(setup_cache $ENV{XDG_CACHE_HOME}/oncesink)
 else()
   set(setup_cache $ENV{HOME}/.cache/oncesink)
@@ -60,6 +64,42 @@ function(find_root named pattern root_out)
   set(${root_out} "${root}" PARENT_SCOPE)
 endfunction()
 
+# The folder in which tools/library puts NAME, which is built from SOURCE.
+function(library_root name source root_out)
+  file(STRINGS ${PROJECT_SOURCE_DIR}/tools/sources.txt pins REGEX "^${source} ")
+  list(POP_BACK pins pin)
+  string(REGEX MATCH "^[^ ]+ +([^ ]+)" pin "${pin}")
+  set(${root_out} ${setup_cache}/${name}-${CMAKE_MATCH_1} PARENT_SCOPE)
+endfunction()
+
+# Runs tools/library with this build's compiler. It returns at once if NAME is current.
+function(library_build name)
+  set(environment "CC=${CMAKE_C_COMPILER}${CMAKE_C_COMPILER_ARG1}" "AR=${CMAKE_AR}"
+                  "PKG_CONFIG=${PKG_CONFIG_EXECUTABLE}")
+  if(CMAKE_PREFIX_PATH)
+    list(JOIN CMAKE_PREFIX_PATH : prefixes)
+    list(APPEND environment "CMAKE_PREFIX_PATH=${prefixes}:$ENV{CMAKE_PREFIX_PATH}")
+  endif()
+  if(CMAKE_TOOLCHAIN_FILE)
+    list(APPEND environment "CMAKE_TOOLCHAIN_FILE=${CMAKE_TOOLCHAIN_FILE}")
+  elseif(CMAKE_CROSSCOMPILING)
+    set(toolchain "")
+    foreach(variable SYSTEM_NAME SYSTEM_PROCESSOR SYSROOT FIND_ROOT_PATH C_COMPILER_TARGET)
+      if(CMAKE_${variable})
+        string(APPEND toolchain "set(CMAKE_${variable} \"${CMAKE_${variable}}\")\n")
+      endif()
+    endforeach()
+    file(WRITE ${setup_cache}/toolchain.cmake "${toolchain}")
+    list(APPEND environment "CMAKE_TOOLCHAIN_FILE=${setup_cache}/toolchain.cmake")
+  endif()
+  execute_process(COMMAND ${CMAKE_COMMAND} -E env ${environment}
+                          ${PROJECT_SOURCE_DIR}/tools/library build ${setup_cache} ${name}
+                  RESULT_VARIABLE result)
+  if(NOT result EQUAL 0)
+    message(FATAL_ERROR "tools/library could not build ${name}; its message is above.")
+  endif()
+endfunction()
+
 find_package(Threads REQUIRED)
 find_package(PkgConfig)
 if(NOT PKG_CONFIG_FOUND)
@@ -68,69 +108,65 @@ endif()
 
 # ── librdkafka ──────────────────────────────────────────────────────────────────────────────────
 
-# The library as systems have it: `tools/setup test` makes it.
-find_root("" librdkafka-stock-2.8.* rdkafka_stock_root)
+file(GLOB rdkafka_patches CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tools/librdkafka/*.patch)
 
-# A library may be left from an earlier release. tools/library's stamp has the checksums of its patches.
-function(warn_of_other_patches root)
+# How the patches of the librdkafka in `root` differ from ours; "" = they don't. The stamp of
+# tools/library has their checksums.
+function(rdkafka_difference root difference_out)
+  set(difference "")
   if(NOT EXISTS ${root}/stamp)
-    return()
-  endif()
-  file(READ ${root}/stamp stamp)
-  file(GLOB patches CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/tools/librdkafka/*.patch)
-  foreach(patch IN LISTS patches)
-    file(SHA256 ${patch} checksum)
-    if(NOT stamp MATCHES ${checksum})
+    set(difference "has no stamp of tools/library")
+  else()
+    file(STRINGS ${root}/stamp stamped REGEX "\\.patch$")
+    foreach(patch IN LISTS rdkafka_patches)
+      file(SHA256 ${patch} checksum)
       get_filename_component(name ${patch} NAME)
-      message(WARNING "The librdkafka in ${root} lacks this release's ${name}, so jobs may lose "
-                      "records. Build it again with `tools/setup build`, or with tools/library.")
-      return()
+      if(NOT "${checksum}  ${name}" IN_LIST stamped)
+        set(difference "lacks this release's ${name}")
+      endif()
+      list(REMOVE_ITEM stamped "${checksum}  ${name}")
+    endforeach()
+    if(stamped AND NOT difference)
+      set(difference "has a patch that this release doesn't have")
     endif()
-  endforeach()
+  endif()
+  set(${difference_out} "${difference}" PARENT_SCOPE)
 endfunction()
 
-set(rdkafka_root "")
-if(ONCESINK_SYSTEM_RDKAFKA STREQUAL stock)
-  if(NOT rdkafka_stock_root)
-    message(FATAL_ERROR "No librdkafka-stock 2.8 in ${setup_cache}: run tools/setup test")
+macro(rdkafka_needs_program name apt dnf)
+  find_program(program NAMES ${name} ${ARGN} NO_CACHE)
+  if(NOT program)
+    lacks_required(${name} "it is needed to build librdkafka" ${apt} ${dnf})
   endif()
-  set(ENV{PKG_CONFIG_PATH} "${rdkafka_stock_root}/lib/pkgconfig:$ENV{PKG_CONFIG_PATH}")
-elseif(ONCESINK_SYSTEM_RDKAFKA STREQUAL AUTO OR NOT ONCESINK_SYSTEM_RDKAFKA)
-  set(rdkafka_name librdkafka)
-  set(setup_for build)
-  if(ONCESINK_SANITIZE STREQUAL thread)
-    set(rdkafka_name librdkafka-tsan) # instrumented: tools/library says why
-    set(setup_for test)
-  endif()
-  find_root("${ONCESINK_RDKAFKA_ROOT}" ${rdkafka_name}-2.8.* rdkafka_root)
-  if(NOT rdkafka_root AND NOT ONCESINK_SYSTEM_RDKAFKA)
-    message(FATAL_ERROR "No ${rdkafka_name} 2.8 in ${setup_cache}: run tools/setup ${setup_for}")
-  endif()
-endif()
+  unset(program)
+endmacro()
 
-add_library(rdkafka INTERFACE)
-if(rdkafka_root)
-  static_library(rdkafka ${rdkafka_root})
-  file(STRINGS ${rdkafka_root}/include/librdkafka/rdkafka.h patches REGEX ONCESINK_RDKAFKA_)
-  if(NOT patches)
-    message(FATAL_ERROR "The librdkafka in ${rdkafka_root} lacks tools/librdkafka/*.patch. To use "
-                        "it, give -DONCESINK_SYSTEM_RDKAFKA=ON -DCMAKE_PREFIX_PATH=${rdkafka_root}")
-  endif()
-  summarize(librdkafka "${rdkafka_root}, with Oncesink's patches")
-  warn_of_other_patches(${rdkafka_root})
-  system_library(zstd ZSTD libzstd libzstd-dev libzstd-devel)
-  target_link_libraries(rdkafka_archive INTERFACE PkgConfig::OPENSSL PkgConfig::SASL PkgConfig::LZ4
-                        PkgConfig::ZSTD PkgConfig::ZLIB)
-else()
-  system_library(librdkafka RDKAFKA rdkafka>=2.8 librdkafka-dev librdkafka-devel)
-  if(RDKAFKA_FOUND)
-    summarize("" "It is unpatched: a job can lose records in two rare cases,")
-    summarize("" "compressed records may exceed the memory limit, and jobs are slower.")
-    summarize("" "tools/README.md has the whole list. `tools/setup build` builds a patched one.")
-  endif()
-  target_link_libraries(rdkafka INTERFACE PkgConfig::RDKAFKA Threads::Threads)
-  target_compile_definitions(rdkafka INTERFACE ONCESINK_RDKAFKA_STOCK)
+set(rdkafka_name librdkafka)
+if(ONCESINK_SANITIZE STREQUAL thread)
+  set(rdkafka_name librdkafka-tsan) # instrumented: tools/library says why
 endif()
+library_root(${rdkafka_name} librdkafka rdkafka_root)
+if(ONCESINK_RDKAFKA_ROOT)
+  set(rdkafka_root ${ONCESINK_RDKAFKA_ROOT})
+endif()
+rdkafka_difference(${rdkafka_root} difference)
+if(difference AND ONCESINK_RDKAFKA_ROOT)
+  message(FATAL_ERROR "The librdkafka in ${rdkafka_root} (ONCESINK_RDKAFKA_ROOT) ${difference}. "
+                      "Oncesink needs exactly the patches in tools/librdkafka. To let CMake build "
+                      "that library, give -DONCESINK_RDKAFKA_ROOT= without a folder. Or build it with:\n"
+                      "  tools/library build FOLDER ${rdkafka_name}")
+elseif(difference)
+  rdkafka_needs_program(ninja ninja-build ninja-build ninja-build)
+  rdkafka_needs_program(patch patch patch)
+  if("$ENV{CXX}" STREQUAL "" AND NOT CMAKE_CROSSCOMPILING)
+    rdkafka_needs_program(c++ g++ gcc-c++ g++ clang++)
+  endif()
+endif()
+# A patch may change, and another clone may replace the library.
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${rdkafka_patches}
+             ${rdkafka_root}/stamp tools/library tools/sources.txt)
+summarize(librdkafka "${rdkafka_root}, with Oncesink's patches")
+system_library(zstd ZSTD libzstd libzstd-dev libzstd-devel)
 
 # ── the others that are required ────────────────────────────────────────────────────────────────
 
@@ -146,11 +182,16 @@ endif()
 
 add_library(yyjson INTERFACE)
 find_root("${ONCESINK_YYJSON_ROOT}" yyjson-0.10.* yyjson_root)
+if(NOT yyjson_root)
+  pkg_check_modules(YYJSON QUIET IMPORTED_TARGET yyjson>=0.10)
+  if(NOT YYJSON_FOUND)
+    library_root(yyjson yyjson yyjson_root)
+  endif()
+endif()
 if(yyjson_root)
-  static_library(yyjson ${yyjson_root})
   summarize(yyjson ${yyjson_root})
 else()
-  system_library(yyjson YYJSON yyjson>=0.10 libyyjson-dev yyjson-devel)
+  summarize(yyjson ${YYJSON_VERSION})
   target_link_libraries(yyjson INTERFACE PkgConfig::YYJSON)
 endif()
 
@@ -212,6 +253,23 @@ if(lacking_apt)
   message(FATAL_ERROR "Libraries are missing or too old. Install them as root:\n"
                       "  apt-get install${lacking_apt}\n"
                       "  dnf install${lacking_dnf}\n"
-                      "If the system has no librdkafka, SQLite or yyjson that is new enough, run:\n"
+                      "If the system has no SQLite that is new enough, run:\n"
                       "  tools/setup build")
+endif()
+
+# ── those that tools/library builds ─────────────────────────────────────────────────────────────
+
+if(NOT ONCESINK_RDKAFKA_ROOT)
+  library_build(${rdkafka_name})
+endif()
+add_library(rdkafka INTERFACE)
+static_library(rdkafka ${rdkafka_root})
+target_link_libraries(rdkafka_archive INTERFACE PkgConfig::OPENSSL PkgConfig::SASL PkgConfig::LZ4
+                      PkgConfig::ZSTD PkgConfig::ZLIB)
+
+if(yyjson_root)
+  if(NOT ONCESINK_YYJSON_ROOT AND NOT EXISTS ${yyjson_root})
+    library_build(yyjson)
+  endif()
+  static_library(yyjson ${yyjson_root})
 endif()

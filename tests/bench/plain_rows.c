@@ -189,6 +189,9 @@ int main(int argc, char **argv)
     static rd_kafka_message_t *messages[TAKE_MAX];
     rd_kafka_queue_t *queue;
 
+#ifdef ONCESINK_RDKAFKA_TIMESTAMP_ZERO
+    die("built with our librdkafka", "run `tools/setup bench`, and build again");
+#endif
     if (argc != 8 || strtol(argv[3], NULL, 10) > PARTITIONS_MAX) {
         die("usage", "plain_rows BOOTSTRAP INPUT PARTITIONS DATABASE TABLE append|upsert BATCH");
     }

@@ -40,12 +40,6 @@ enum {
     CALL_MS = 30000, /* of a transaction */
 };
 
-#ifdef ONCESINK_RDKAFKA_ONE_REQUEST
-#define IN_FLIGHT "5" /* of a connection, each of another partition */
-#else
-#define IN_FLIGHT "1"
-#endif
-
 /* As long as the product's text for a topic with a short name and seven-digit offsets. */
 static const char HEADER[] = "1/cbf43926/0123456789ab/00ff00ff/12/bench-in/2/1234567/0";
 /* As long as the product's mark. */
@@ -163,7 +157,7 @@ static rd_kafka_t *make_producer(const char *bootstrap, const char *transactiona
 
     set(conf, "bootstrap.servers", bootstrap);
     set(conf, "enable.idempotence", "true");
-    set(conf, "max.in.flight.requests.per.connection", IN_FLIGHT);
+    set(conf, "max.in.flight.requests.per.connection", "5"); /* each of another partition */
     if (transactional_id != NULL) {
         set(conf, "transactional.id", transactional_id);
     } else {

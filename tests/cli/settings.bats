@@ -142,11 +142,7 @@ print("somebody came", flush=True)' >server 3>&- &
     [ "$status" -eq 0 ]
     release=$(sed -n 's/^| \[\([0-9.]*\)\].* |.*/\1/p' "$BATS_TEST_DIRNAME/../../CHANGELOG.md" | head -n 1)
     [[ $output == "oncesinkd $release."* && $output == *librdkafka* && $output == *SQLite* ]]
-    if [ "${ONCESINK_PRESET:-}" = stock ]; then
-        [[ ${lines[1]} == "This librdkafka is unpatched: "* ]]
-    else
-        [ "${#lines[@]}" -eq 1 ]
-    fi
+    [ "${#lines[@]}" -eq 1 ]
 }
 
 @test "an unknown name gets its place, the nearest name, and 78" {

@@ -15,7 +15,7 @@ import pytest
 from job import MODES, Job, noise
 from kills import assert_counts_agree
 from parallel import SideBySide
-from service import PATCHED, failpoints
+from service import failpoints
 
 COUNT = 1500
 ALIVE_S_MAX = 12
@@ -26,8 +26,6 @@ ONLY = {"idempotent": {"deliver-sent", "mark-before", "mark-after", "recover-beg
                        "checkpoint-before-commit", "checkpoint-after-commit"},
         "transactional": {"transaction-after-init", "transaction-before-offsets",
                           "transaction-before-commit", "transaction-after-commit"}}
-if not PATCHED:     # its producer can't hold records: in idempotent mode the disk is waited for at once
-    ONLY["transactional"].add("settle-before-sync")
 
 
 def steps():

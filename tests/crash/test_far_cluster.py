@@ -14,7 +14,6 @@ from cluster_job import Life
 from job import MODES
 from proxy import Api, Proxy, hold
 from seed import new_seed
-from service import PATCHED
 from test_cluster import Storm
 from trouble import await_true, make_internal_topics
 
@@ -65,7 +64,6 @@ def test_requests_that_a_quota_holds_back_at_a_kill_are_not_doubled(far, peer, n
     job.assert_exactly_once(4200)
 
 
-@pytest.mark.skipif(not PATCHED, reason="a connection has five requests at most (produce-one-request.patch)")
 @pytest.mark.parametrize("mode", MODES)
 def test_leaders_move_and_the_job_is_killed_while_most_partitions_have_a_request(far, peer, new_job, monkeypatch, mode):
     """Three busy brokers on one machine are slower than 20 ms, and then get few requests at once. So this is farther."""

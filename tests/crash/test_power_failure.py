@@ -15,7 +15,6 @@ import pytest
 
 from job import MODES
 from kills import assert_counts_agree
-from service import PATCHED
 
 COUNT = 6000
 BATCH = 600
@@ -57,8 +56,7 @@ def test_nothing_is_sent_before_its_plan_is_on_the_disk(new_job, nth):
     job = new_job(settings={"batch.interval.ms": 0, "batch.max.records": BATCH})
     service = job.service
     job.feed(COUNT)
-    # Without our patches the producer can't hold records, and the commit itself waits for the disk.
-    service.start(failpoint=f"settle-{'before-sync' if PATCHED else 'after-commit'}:hang@{nth}")
+    service.start(failpoint=f"settle-before-sync:hang@{nth}")
     await_standstill(service)
     service.kill()
     planned = service.in_doubt()["batch"]

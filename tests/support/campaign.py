@@ -20,7 +20,6 @@ import random
 import re
 import shlex
 import shutil
-import signal
 import sqlite3
 import subprocess
 import time
@@ -28,7 +27,7 @@ import time
 from full import FULL, campaign_s
 from kafka import java
 from recover import recover
-from service import BUILD, EXIT_S_MAX, PATCHED, SLOWNESS, program
+from service import BUILD, EXIT_S_MAX, SLOWNESS, program
 
 FOLDER = BUILD.parent / "campaigns"
 SHORT_S = 25                    # a life in CI, without its end
@@ -77,7 +76,6 @@ class Life:
         self.faults = []
         self.refusals = 0               # since a record has arrived
         self.partitions_of_deleted = {}
-        self.may_crash = set()          # services that run without topic-made-anew.patch, and would have needed it
 
     def say(self, *words):
         print(f"{time.strftime('%H:%M:%S')} {time.monotonic() - self.began:6.1f}", *words, file=self.story)
@@ -89,8 +87,6 @@ class Life:
         self.say(f"made: {topics} {configs or ''}")
         self.topics("create_topics", topics={topic: {"partitions": partitions, "configs": configs}
                                              for topic, partitions in topics.items()})
-        if not PATCHED and topics.keys() & self.partitions_of_deleted.keys():
-            self.may_crash.update(self.open)
 
     def make_inputs(self, topics):
         self.make(topics)
@@ -244,7 +240,6 @@ class Life:
                      "job.name", "ledger.path", "bootstrap.servers")})
         self.committed |= service.settings["delivery.mode"] == "transactional"
         service.start(*arguments, ready=False, **how)
-        self.may_crash.discard(service)
         self.open = [*(each for each in self.open if each is not service), service]
 
     def held(self, service):
@@ -275,9 +270,7 @@ class Life:
             if follows:
                 self.follow(service, service.log().splitlines()[-1])
             return code
-        if code == -signal.SIGSEGV and service in self.may_crash:
-            self.counts["crashes"] += 1     # like a kill, it must lose and double nothing
-        elif code not in (-9, -15, 0, 75):
+        if code not in (-9, -15, 0, 75):
             self.fault(f"exit {code}: {service.log_tail(1500)}")
         self.judge_so_far()
         return code

@@ -3,7 +3,6 @@
 import base64
 import time
 
-from service import PATCHED
 
 NOW = int(time.time() * 1000)
 MEBI = 1024 * 1024
@@ -42,9 +41,6 @@ FIDELITY = {
     "eight_mebibytes": ({"value": b"\x55" * (8 * MEBI)}, {"max.message.bytes": 9 * MEBI},
                         {"max.message.bytes": 9 * MEBI}, "none"),
 }
-
-if not PATCHED:
-    del FIDELITY["timestamp_zero"]
 
 
 def b64(data):

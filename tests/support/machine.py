@@ -19,7 +19,6 @@ import tempfile
 import time
 
 from kafka import die_with_parent
-from service import PATCHED, shared_library
 
 CHECKOUT = pathlib.Path(__file__).resolve().parents[2]
 BOOT_S_MAX = 60
@@ -96,8 +95,6 @@ class Machine:
     def __enter__(self):
         try:
             self._boot()
-            if not PATCHED:     # a system has its librdkafka where programs find it
-                self.run(f"cp {shared_library()} /usr/local/lib/ && ldconfig")
         except BaseException:
             self.__exit__()
             raise

@@ -23,13 +23,13 @@ import time
 import yaml
 
 from kafka import die_with_parent, free_ports
-from service import PATCHED, SLOWNESS, program, shared_library
+from service import SLOWNESS, program
 
 TOOLS = pathlib.Path(__file__).resolve().parents[2] / "tools"
 MANIFESTS = TOOLS / "kubernetes"
 PAGE = "oncesink-kubernetes.7"
 WAIT_S_MAX = 120 * SLOWNESS
-ENVIRONMENT = ["PATH=/opt:/usr/sbin:/usr/bin", "LD_LIBRARY_PATH=/opt", "HOME=/"]
+ENVIRONMENT = ["PATH=/opt:/usr/sbin:/usr/bin", "HOME=/"]
 
 
 def manifest(file):
@@ -43,7 +43,7 @@ def built_image(root):
         (root / folder).mkdir(parents=True)
     for folder in ("bin", "lib", "lib64"):
         (root / folder).symlink_to(f"usr/{folder}")
-    for file in (program(), program("oncesink-recover"), *([] if PATCHED else [shared_library()])):
+    for file in (program(), program("oncesink-recover")):
         shutil.copy(file, root / "opt")
     return root
 

@@ -21,7 +21,6 @@ import time
 from kafka import die_with_parent
 
 PRESET = os.environ.get("ONCESINK_PRESET", "debug")
-PATCHED = PRESET != "stock"     # its librdkafka has tools/librdkafka/*.patch
 BUILD = pathlib.Path(__file__).resolve().parents[2] / "build" / PRESET
 SLOWNESS = 5 if PRESET in ("asan", "tsan", "coverage") else 1
 READY_S_MAX = EXIT_S_MAX = 120 * SLOWNESS      # of a busy machine; who is in time waits for neither
@@ -37,12 +36,6 @@ def wait_until(is_so, timeout_s=120):
     while not is_so():
         assert time.monotonic() < deadline
         time.sleep(0.2)
-
-
-def shared_library():
-    """The file of a librdkafka without our patches. It lies where other users can't read it."""
-    linked = subprocess.run(["ldd", program()], capture_output=True, text=True, check=True)
-    return re.search(r"librdkafka\S* => (\S+)", linked.stdout)[1]
 
 
 def environment_now():

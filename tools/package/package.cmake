@@ -8,7 +8,7 @@ install(DIRECTORY src/man/examples tools/grafana tools/kubernetes tools/promethe
         DESTINATION share/doc/oncesink)
 install(FILES CHANGELOG.md LICENSE tools/package/copyright DESTINATION share/doc/oncesink)
 install(FILES ${rdkafka_root}/share/licenses/librdkafka/LICENSES.txt DESTINATION share/doc/oncesink
-        RENAME LICENSES-librdkafka.txt OPTIONAL)
+        RENAME LICENSES-librdkafka.txt)
 foreach(program oncesinkd oncesink-recover oncesink-simulate)
   install(FILES tools/completion.bash DESTINATION share/bash-completion/completions
           RENAME ${program})

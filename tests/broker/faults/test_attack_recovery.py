@@ -8,7 +8,7 @@ import pytest
 
 from full import FULL, in_full_size
 from job import noise
-from service import PATCHED, Service
+from service import Service
 
 DAY_MS = 86_400_000
 BAD = 59     # the last of a request of 10
@@ -50,7 +50,7 @@ def test_a_record_set_aside_reaches_its_error_topic_after_a_kill(new_job, topics
     job.feed(200, first=1000)
     job.service.start(delay_us=10_000)
     in_doubt_with(job, BAD + 100)
-    assert fetch_all(topics, error) == [] or not PATCHED     # a stock librdkafka has sent it by now
+    assert fetch_all(topics, error) == []
     job.service.start("--until-end")
     assert job.service.wait() == 0, job.service.log_tail()
     job.assert_exactly_once(BAD + 200, absent=[[topic, 0, BAD]])

@@ -4,11 +4,8 @@ import contextlib
 import struct
 import types
 
-import pytest
-
 from kafka import Kafka, free_ports
 from proxy import Api, Proxy, alter, answer, cut_before
-from service import PATCHED
 from trouble import await_true
 from wire import Error, refusal
 
@@ -70,7 +67,6 @@ def without_old_versions(answer):
     return bytes(changed)
 
 
-@pytest.mark.skipif(not PATCHED, reason="librdkafka 2.8 needs single old versions")
 def test_a_job_needs_no_old_versions_of_requests(peer, new_job):
     with Kafka(proxied=True) as kafka, Proxy([kafka]) as proxy:
         rule = proxy.add(alter(without_old_versions), api=Api.API_VERSIONS, times=None)

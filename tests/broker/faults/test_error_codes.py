@@ -24,7 +24,7 @@ from job import MODES, Job
 from parallel import SideBySide
 from proxy import Api, answer, delay
 from seed import new_seed
-from service import PATCHED, SLOWNESS
+from service import SLOWNESS
 from wire import Error, body_of, errors, produced, refusal
 
 SEVERAL = 4             # in a row
@@ -79,7 +79,7 @@ OLD_FORMAT = Stops("message.format.version")
 REFUSED = plain(GOES_ON, Stops("is refused"))       # each record of the request once more, alone, and without a word
 FENCED = plain(REPLACES, Stops("fenced for the fourth time"))
 # tools/librdkafka/coordinator-not-found.patch
-NOT_FOUND = plain(GOES_ON, GOES_ON if PATCHED else (GOES_ON, Stops("watchdog", 75)))
+NOT_FOUND = plain(GOES_ON, GOES_ON)
 COORDINATOR = {"NOT_COORDINATOR": unsure(GOES_ON),
                "COORDINATOR_NOT_AVAILABLE": unsure(GOES_ON),
                "COORDINATOR_LOAD_IN_PROGRESS": unsure(GOES_ON)}

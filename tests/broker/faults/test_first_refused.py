@@ -15,7 +15,7 @@ import subprocess
 import pytest
 
 from proxy import Api, answer, let_pass
-from service import PATCHED, program
+from service import program
 from wire import Error, produced, refusal
 
 REQUESTS = 5
@@ -26,9 +26,9 @@ CLIENT = "first-refused"
 # records each two do, with one record each five.
 RECORDS_A_REQUEST = [1, 4]
 
-# What the product tells its librdkafka: of a partition one request at a time, with
-# tools/librdkafka/produce-one-request.patch; of a connection, with any other.
-IN_FLIGHT, GAPLESS = (5, True) if PATCHED else (1, False)
+# What the product tells its librdkafka. Each partition then has one request at a time
+# (tools/librdkafka/produce-one-request.patch).
+IN_FLIGHT, GAPLESS = 5, True
 
 
 class Seen:
@@ -94,24 +94,3 @@ def test_with_one_in_flight_it_is_sent_again_and_all_is_written_once(run, record
     assert len(seen.requests) == REQUESTS + 1
     assert seen.log == list(range(REQUESTS * records)), str(seen)
     assert seen.acknowledged == set(seen.log), str(seen)
-
-
-if not PATCHED:
-    def test_a_partitions_first_record_travels_alone_until_it_is_acknowledged(new_job, peer, proxied):
-        """Of a connection only one request is on its way, but a new leader has another connection
-        (test_leader_moves.py)."""
-        kafka, proxy = proxied
-        job = new_job(at=peer.at(kafka.bootstrap), settings={"bootstrap.servers": kafka.proxied_bootstrap})
-        refused = proxy.add(answer(lambda request: refusal(request, Error.NOT_LEADER_OR_FOLLOWER)),
-                            api=Api.PRODUCE, client=job.name)
-        passed = proxy.add(let_pass(), api=Api.PRODUCE, client=job.name, times=None)
-        job.feed(900)
-        job.service.start()
-        job.await_relayed(900)
-        job.service.stop()
-        requests = [produced(each) for each in [*refused.hits, *passed.hits]]
-        for partition in range(3):
-            own = [each["count"] for each in requests if each["partition"] == partition]
-            assert own[0] == 1 and max(own) > 1, own
-        assert produced(refused.hits[0]) in requests[1:]
-        job.assert_exactly_once(900)

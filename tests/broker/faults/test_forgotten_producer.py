@@ -11,7 +11,6 @@ from full import in_full_size
 from job import MODES
 from kafka import Kafka
 from proxy import Api, Proxy, answer, cut_after, cut_before, delay, hold, let_pass
-from service import PATCHED
 from trouble import await_true
 from wire import Error, produced, refusal
 
@@ -234,7 +233,6 @@ def purge_while_sending(job, proxy):
     return is_met
 
 
-@pytest.mark.skipif(not PATCHED, reason="a connection has one request at a time")
 def test_a_request_is_in_doubt_when_a_purge_cuts_its_connection(new_job, peer, proxied):
     kafka, proxy = proxied
     settings = {"bootstrap.servers": kafka.proxied_bootstrap, "recovery.settle.ms": 300,

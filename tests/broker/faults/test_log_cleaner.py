@@ -5,7 +5,6 @@ import pathlib
 import subprocess
 import time
 
-from service import PATCHED
 from trouble import await_true
 
 HOUR_MS = 3_600_000
@@ -58,4 +57,4 @@ def test_an_aborted_transaction_that_is_listed_twice_hides_no_committed_one(kafk
         assert any(folder.glob("*.log.swap"))
     found = last_values(topics, output)
     lost = [key for key, value in wanted.items() if found.get(key) != value]
-    assert bool(lost) != PATCHED, f"{len(lost)} of {len(wanted)} keys lack their last value"
+    assert not lost, f"{len(lost)} of {len(wanted)} keys lack their last value"

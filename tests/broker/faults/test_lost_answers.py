@@ -16,7 +16,6 @@ from full import FULL, in_full_size
 from job import MODES, Job
 from parallel import SideBySide
 from proxy import Api, answer, cut_after, cut_before, delay, hold
-from service import PATCHED
 from wire import Error, refusal
 
 TIMEOUT_MS = 1000
@@ -144,8 +143,7 @@ def test_a_producer_is_replaced_when_its_last_answer_is_there(new_job, peer, pro
     slow = proxy.add(delay(request_s=1.5), api=Api.PRODUCE, client=job.name)
     job.feed(60)
     job.service.start()
-    # Without our patch a connection has one request at a time: the slow one is the next producer's.
-    assert (slow.await_hits().connection == refused.hits[0].connection) == PATCHED
+    assert slow.await_hits().connection == refused.hits[0].connection
     time.sleep(2)           # until the broker has it
     job.await_relayed(60)
     job.service.stop()

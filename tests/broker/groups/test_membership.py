@@ -10,7 +10,7 @@ import time
 import pytest
 
 from proxy import Api, alter, hold
-from service import PATCHED, SLOWNESS, program
+from service import SLOWNESS, program
 from wire import Error
 
 PARTITIONS = 4
@@ -141,11 +141,8 @@ def test_a_living_member_can_commit_while_the_group_waits_for_a_dead_one(join):
     join("third")
     time.sleep(SESSION_S / 2)       # meanwhile the first one joins again, which isn't answered yet
     first.say(f"commit {min(set(range(PARTITIONS)) - moving)} 7")
-    if PATCHED:
-        assert first.hear()[0] == "written"
-        assert time.monotonic() - killed_s < 0.95 * SESSION_S
-    else:       # it has waited behind the joining; the job hears that nothing was written
-        assert first.hear()[0] == "refused"
+    assert first.hear()[0] == "written"
+    assert time.monotonic() - killed_s < 0.95 * SESSION_S
 
 
 def test_a_commit_that_the_broker_refuses_is_told_from_one_that_may_have_been_written(join, proxied, name):

@@ -9,9 +9,8 @@ import time
 import pytest
 
 from proxy import Api, delay, let_pass
-from service import PATCHED
 
-READING_MS, BETWEEN_MS, RESTING_MS = (10, 100, 900) if PATCHED else (100, 100, 100)
+READING_MS, BETWEEN_MS, RESTING_MS = 10, 100, 900
 TICK_MS = 200
 
 
@@ -128,7 +127,6 @@ def test_with_more_partitions_than_there_is_room_for_an_idle_job_does_not_ask_al
     job.assert_exactly_once(6000)
 
 
-@pytest.mark.skipif(not PATCHED, reason="without the patches, a job doesn't pause")
 @pytest.mark.parametrize("own", [{}, {"consumer.fetch.min.bytes": 1}], ids=["default", "own_setting"])
 def test_a_job_that_keeps_up_fetches_only_around_its_ticks(at_proxy, own):
     """The partitions are assigned anew for each tick, and a kill hits such a pause."""

@@ -5,14 +5,13 @@ import pytest
 
 from job import MODES
 from proxy import Api, delay, let_pass
-from service import PATCHED
 from wire import produced
 
 RECORDS, SIZE = 40_000, 1000
 OVERHEAD = 20               # of a plain record
 # A 32th of a set is asked for beside whole ones, and a part may be larger than the last one: on a busy machine the
 # feed's sets are uneven, and 1.17 was seen. Without the patch, a set that is cut off is fetched again: 1.67 with 40 MiB.
-SPARE = 1.3 if PATCHED else 2
+SPARE = 1.3
 ANSWER_S = 0.05
 BATCH, BATCHES = 300, 20
 
@@ -62,5 +61,5 @@ def test_a_partition_has_one_request_on_its_way_and_others_have_theirs(at_proxy,
         last[partition] = request
     print(f"\n{beside} of {len(requests.hits)} requests went out beside another partition's")
     assert len(last) == 3 and len(requests.hits) >= 3 * BATCHES / 2
-    assert beside >= len(requests.hits) / 3 if in_flight is None and PATCHED else beside == 0
+    assert beside >= len(requests.hits) / 3 if in_flight is None else beside == 0
     job.assert_exactly_once(BATCH * BATCHES)

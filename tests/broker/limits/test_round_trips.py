@@ -4,14 +4,11 @@ import pytest
 
 from job import MODES
 from proxy import Api, delay, let_pass
-from service import PATCHED
 from wire import produced
 
 PARTITIONS = 60
 BATCHES_MAX = 30
 KIB = 1024
-
-__test__ = PATCHED
 
 
 @pytest.fixture

@@ -24,7 +24,7 @@ from members import SHARED
 from provider import SECRET
 from recover import recover
 from secured import KEY_PASSWORD, PASSWORD, USER, SecuredKafka
-from service import PATCHED, SLOWNESS, Service, program, shared_library
+from service import SLOWNESS, Service, program
 
 COUNT = 200
 
@@ -718,7 +718,7 @@ class Stray:
                 os.setgid(user)
                 os.setuid(user)
             die_with_parent()
-        process = subprocess.Popen(command, cwd=folder, preexec_fn=prepare, env={**os.environ, "LD_LIBRARY_PATH": "."},
+        process = subprocess.Popen(command, cwd=folder, preexec_fn=prepare,
                                    stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         time.sleep(1 * SLOWNESS)
         self.readable = pathlib.Path(f"/proc/{process.pid}/mem").stat().st_uid == user
@@ -735,8 +735,6 @@ def test_its_memory_is_for_nobody_and_it_leaves_no_core():
     with tempfile.TemporaryDirectory() as name:
         folder = pathlib.Path(name)
         shutil.copy(program(), folder / "oncesinkd")
-        if not PATCHED:
-            shutil.copy(shared_library(), folder)
         (folder / "job.conf").write_text("job.name = core\ninput.topics = in\n"
                                          "bootstrap.servers = 127.0.0.1:1\n")
         folder.chmod(0o777)

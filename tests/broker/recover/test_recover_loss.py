@@ -17,7 +17,7 @@ from members import Members
 from proxy import Api, delay
 from recover import (copy_of, do, ends, finish, follow, kill_in_mid_batch, put_away, put_back, recover, refuse_to_run,
                      refused, run_to_end)
-from service import PATCHED, wait_until
+from service import wait_until
 
 MODES = pytest.mark.parametrize("mode", ["idempotent", "transactional"])
 
@@ -846,7 +846,6 @@ def test_what_the_batch_has_sent_after_the_loss_stays_last_in_a_compacted_output
     assert [record["value"] for record in found] == [record["value"] for record in wanted]
 
 
-@pytest.mark.skipif(not PATCHED, reason="it waits for them, and ends with 75 (partition-gone.patch)")
 @MODES
 def test_records_on_their_way_to_a_topic_that_is_gone_come_back(proxied, peer, new_job, mode):
     """The producer hears that the topic is gone while it waits for the answer to records. Without the patch only a

@@ -8,7 +8,7 @@ import time
 import pytest
 
 from events import TEXT, Table
-from service import PATCHED, wait_until
+from service import wait_until
 from shared_sql import group_offsets
 
 BATCH_BYTES = 4_000_000
@@ -79,7 +79,6 @@ def syncs_held(service):
             holder.kill()
 
 
-@pytest.mark.skipif(not PATCHED, reason="the staging waits for the disk itself")
 def test_rows_are_written_while_the_ledger_is_synced_and_committed_only_then(new_table, database):
     """No transaction hides what a sequence has counted."""
     case = new_table("n int, nth serial")
@@ -93,7 +92,6 @@ def test_rows_are_written_while_the_ledger_is_synced_and_committed_only_then(new
     database.await_rows("SELECT n FROM t ORDER BY n", [(1,), (2,)])
 
 
-@pytest.mark.skipif(not PATCHED, reason="only the staging starts the thread that syncs")
 def test_a_mark_waits_for_the_sync_that_was_left_to_the_next_batch(new_table, database):
     case = new_table("n int", **{"batch.max.records": 10})
     start_behind_gate(case, database)

@@ -2,7 +2,6 @@
 retention, another topic of the same name."""
 
 import re
-import signal
 import socket
 import struct
 import time
@@ -11,7 +10,6 @@ import pytest
 
 from job_status import LISTEN, await_told, get
 from proxy import Api, answer, delay
-from service import PATCHED
 
 
 @pytest.mark.parametrize("isolation", ["read_committed", "read_uncommitted"])
@@ -280,8 +278,7 @@ def test_an_input_topic_made_anew_stops_the_job(new_job, topics, running):
         job.service.stop()
     topics("create_topics", topics={topic: {"partitions": 1}})
     if running:     # it looks before each batch, so one that is under way may have records of both topics
-        crashes = [] if PATCHED else [-signal.SIGSEGV, -signal.SIGABRT]     # librdkafka/topic-made-anew.patch
-        assert job.service.wait(120) in [77, *crashes], job.service.log_tail()
+        assert job.service.wait(120) == 77, job.service.log_tail()
     job.feed(400, first=1000)
     assert job.service.run() == 77, job.service.log_tail()
     assert topic in job.service.log()

@@ -10,11 +10,10 @@ import pytest
 
 import thousand_topics
 from secured import SecuredKafka
-from service import PATCHED
 
 GROUP = 20          # topics that the same thing happens to
 GROWN = thousand_topics.PARTITIONS + 2
-GO_ON_S_MAX = 60 if PATCHED else 240      # without our patches, 9,000 partitions take 9,000 round trips
+GO_ON_S_MAX = 60
 
 RIGHTS = {
     "input": ["read", "describe_configs"],

@@ -8,7 +8,6 @@ import pytest
 from full import in_full_size
 from job import MODES, noise
 from recover import recover
-from service import PATCHED
 
 COUNT = 300         # records of a topic at a time
 LARGE = noise(15_000)
@@ -124,13 +123,9 @@ def test_a_topic_that_is_made_anew_or_deleted_stops_alone(two_topics, topics):
         feed(job, topic, 0)
     job.service.start()
     job.await_relayed(2 * COUNT)
-    if not PATCHED:     # librdkafka 2.8 may crash once it has seen both ids of the topic (topic-made-anew.patch)
-        job.service.stop()
     topics("delete_topics", topics=[a])
     topics("create_topics", topics={a: {"partitions": 2}})
     feed(job, "a", COUNT)
-    if not PATCHED:
-        job.service.start()
     job.service.await_log(f"input '{a}' stands still.* is another topic than the one that was read", 20)
     feed(job, "b", COUNT)
     await_size(job, "b", 2 * COUNT)

@@ -4,9 +4,8 @@ import time
 
 import pytest
 
-from fidelity import as_record, assert_a_circle_is_noticed, assert_every_shape_arrives, fidelity_job
+from fidelity import assert_a_circle_is_noticed, assert_every_shape_arrives, fidelity_job
 from recover import do, ends, run_to_end
-from service import PATCHED
 
 # name → Job's arguments
 LAYOUTS = {
@@ -65,14 +64,6 @@ def test_empty_partitions_and_an_empty_topic_are_nothing_special(new_job):
     job.await_relayed(500)
     job.service.stop()
     job.assert_exactly_once(500)
-
-
-if not PATCHED:
-    def test_a_timestamp_that_the_library_would_change_is_refused(new_job, topics):
-        job = new_job(settings={"on.bad.record": "stop"})
-        topics("produce", records=[as_record(f"{job.name}-in", {"value": b"v", "timestamp": 0})])
-        assert job.service.run("--until-end") == 77 and "a timestamp of 0" in job.service.log()
-        assert job.tally()["records"] == 0
 
 
 def test_every_shape_of_record_arrives_as_it_was_plus_our_header(new_job):
