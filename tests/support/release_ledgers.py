@@ -23,6 +23,7 @@ CLUSTERS = {"here": "MkU3OEVBNTcwNTJENDM2Qg", "there": "QmVybGluQmVybGluQmVybA"}
 KEPT = {"offsets_retention_minutes": 2147483647, "transactional_id_expiration_ms": 2147483647}
 FIRST, SECOND = 600, 3000       # records of the settled batch, and of the one that was killed
 LARGEST = 2000                  # an output record, where one too large is set aside
+DELAY_US = 2500                 # of each record of a slow batch; "deliver-middle" then comes after each 41 records
 PERSONS_OWN = "CREATE TABLE notes (id INTEGER PRIMARY KEY, text TEXT); INSERT INTO notes VALUES (1, 'mine');"
 
 
@@ -33,6 +34,8 @@ class Case:
     provenance: str = "headers"
     view: str = ""              # a person's, beside a table
     loses_ledger: bool = False  # before today's program starts
+    slow_passes: int = 0        # the batch is slow, and is killed at this pass; so a part of it has reached the brokers
+    has_checkpoint: bool = False
 
     def job(self, name, folder, at, make):
         """at: {cluster: peer}"""
@@ -41,11 +44,16 @@ class Case:
             return OrdersJob(at["here"], folder, name, make=make, **self.settings)
         if name.startswith("shared-sql"):
             return OrdersJob(at["here"], folder, name, "transactional", TO_TOPIC, make=make, **self.settings)
-        if name == "mirror":
+        if name.startswith("mirror"):
             how["outputs_at"] = at["there"]
         if name == "set-aside":
             how["configs"] = {"out": {"max.message.bytes": LARGEST}}
         return Job(at["here"], folder, name, **how)
+
+
+def with_pages(job):
+    """The settings of a job that keeps its ledger in Kafka, too."""
+    return {"ledger.topic": f"{job}-ledger", "session.timeout.ms": 6000, "heartbeat.interval.ms": 500}
 
 
 TRANSACTIONAL = {"delivery.mode": "transactional"}
@@ -73,6 +81,17 @@ SINCE_0_6 = SINCE_0_2 | {
     **{f"shared-{kind}-{moment}-{ledger}": Case(f"transaction-{moment}-commit", settings, loses_ledger=ledger == "lost")
        for kind in ("copy", "sql") for moment in ("before", "after") for ledger, settings in MEMBERS.items()},
 }
+SINCE_0_8 = SINCE_0_6 | {
+    "headers-partly": Case("deliver-middle", slow_passes=20),
+    "headers-checkpoint": Case("deliver-middle", slow_passes=62, has_checkpoint=True),      # the checkpoint is at 5 s
+    "positions-partly": Case("deliver-middle", {"output.provenance": "positions"}, "none", slow_passes=20),
+    "mirror-partly": Case("deliver-middle", slow_passes=20),
+    "sql-partly": Case("deliver-middle", slow_passes=20),
+    **{f"sql-pages-{moment}-{ledger}":
+       Case(f"transaction-{moment}-commit", {"mode": "transactional", **with_pages(f"sql-pages-{moment}-{ledger}")},
+            loses_ledger=ledger == "lost")
+       for moment in ("before", "after") for ledger in ("kept", "lost")},
+}
 CASES = {
     "0.1": EACH | {
         "headers": Case("deliver-middle", view=OLD_VIEW),
@@ -84,9 +103,10 @@ CASES = {
     "0.5": SINCE_0_2,
     "0.6": SINCE_0_6,
     "0.7": SINCE_0_6,
+    "0.8": SINCE_0_8,
 }
 # These have the cases of release_tables.py and release_values.py, too.
-WITH_TABLES = ["0.3", "0.4", "0.5", "0.6", "0.7"]
+WITH_TABLES = ["0.3", "0.4", "0.5", "0.6", "0.7", "0.8"]
 
 
 def clusters(release):
@@ -95,6 +115,19 @@ def clusters(release):
 
 def new_kafka(cluster):
     return Kafka(memory="256m", cluster_id=CLUSTERS[cluster], **KEPT)
+
+
+def assert_partly_delivered(case, job):
+    """The second batch is in doubt, and the output has some of its records."""
+    service = job.service
+    topic = service.settings["output.topic"]
+    ends = getattr(job, "outputs_at", job.topics)("ends", topics=[topic])[topic]
+    delivered = sum(each["high"] for each in ends.values()) - FIRST
+    assert SECOND // 10 < delivered < SECOND * 9 // 10, ends
+    assert service.in_doubt()["planned"] == SECOND
+    saved = service.one("SELECT ifnull(sum(records), 0) FROM oncesink_batch_progress")[0]
+    service.close_ledger()
+    assert 0 < saved < delivered if case.has_checkpoint else saved == 0, (saved, delivered)
 
 
 # ---- what make_ledgers does
@@ -110,7 +143,15 @@ def run_case(name, case, folder, at):
         job.feed(SECOND, first=FIRST)
         if name == "set-aside":
             at["here"]("feed", topics={f"{name}-in": [0]}, count=1, seed=4, size=2 * LARGEST)
-        assert service.run(failpoint=f"{case.killed}:kill") == -9, service.log_tail()
+        is_lone = "group.share" not in case.settings
+        # Without --until-end, a lone job may first commit its marks, and be killed in that transaction.
+        assert service.run(*["--until-end"] * is_lone, failpoint=f"{case.killed}:kill@{case.slow_passes or 1}",
+                           delay_us=DELAY_US if case.slow_passes else None) == -9, service.log_tail()
+        if is_lone:     # a member's ledger shows no such batch
+            assert service.in_doubt(), service.log_tail()
+            service.close_ledger()
+    if case.slow_passes:
+        assert_partly_delivered(case, job)
     if case.view:
         with contextlib.closing(sqlite3.connect(service.ledger)) as ledger:
             ledger.executescript(PERSONS_OWN + case.view)
@@ -151,7 +192,7 @@ class Left:
             self.at[cluster] = self.peer.at(kafka.bootstrap)
 
     def job(self, name):
-        if name == "mirror":
+        if name.startswith("mirror"):
             self._start("there")
         return CASES[self.release][name].job(name, self.folder / "jobs", self.at, make=False)
 

@@ -12,7 +12,7 @@ import subprocess
 import uuid
 
 from postgres import postgres_program
-from release_ledgers import MEMBERS
+from release_ledgers import MEMBERS, with_pages
 from service import Service, wait_until
 from sql_case import encoded
 
@@ -78,6 +78,7 @@ class TableCase:
     refuses: bool = False       # PostgreSQL refuses a row of the second lot
     settings: dict = dataclasses.field(default_factory=dict)
     loses_ledger: bool = False  # before today's program starts
+    has_pages: bool = False     # ledger.topic
 
 
 KINDS = {"follow": {}, "rows": {"sql": TO_DATABASE}, "refused": {"refuses": True}}
@@ -86,15 +87,21 @@ SINCE_0_3 = {
     **{f"{name}-{moment}": TableCase(f"database-{moment}-commit", **how) for moment in ("before", "after")
        for name, how in KINDS.items()},
 }
-TABLE_CASES = SINCE_0_3 | {
+SINCE_0_6 = SINCE_0_3 | {
     **{f"shared-{name}-{moment}-{ledger}":
        TableCase(f"database-{moment}-commit", **how, settings=settings, loses_ledger=ledger == "lost")
        for name, how in KINDS.items() for moment in ("before", "after") for ledger, settings in MEMBERS.items()},
 }
+TABLE_CASES = SINCE_0_6 | {
+    f"pages-{moment}-lost": TableCase(f"database-{moment}-commit", TO_DATABASE, loses_ledger=True, has_pages=True)
+    for moment in ("before", "after")
+}
 
 
 def table_cases(release):
-    return SINCE_0_3 if release in ("0.3", "0.4", "0.5") else TABLE_CASES
+    if release in ("0.3", "0.4", "0.5"):
+        return SINCE_0_3
+    return SINCE_0_6 if release in ("0.6", "0.7") else TABLE_CASES
 
 
 class TableJob:
@@ -114,6 +121,8 @@ class TableJob:
             settings["pipeline.sql"] = "pipeline.sql"
         if self.case.sql != TO_DATABASE:
             settings["output.table"] = "{topic}"
+        if self.case.has_pages:
+            settings.update(with_pages(job))
         if self.case.refuses:
             settings["on.bad.record"] = "set-aside"
         if self.case.in_database:

@@ -15,7 +15,7 @@ from release_values import CONNECT, INTEGER, TEXT, named, struct
 from service import EXIT_S_MAX, program
 from sql_case import encoded
 
-WITH_TRANSLATIONS = ["0.6", "0.7"]
+WITH_TRANSLATIONS = ["0.6", "0.7", "0.8"]
 
 CONFLUENT = {"connector.class": "io.confluent.connect.jdbc.JdbcSinkConnector", "connection.user": "loader",
              "table.name.format": "t", "auto.create": "true", "auto.evolve": "true"}

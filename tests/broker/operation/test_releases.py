@@ -8,7 +8,7 @@ from full import FULL
 from orders import is_bad
 from recover import recover
 from release_costs import COST_CASES, WITH_COSTS, costs_of
-from release_ledgers import ARCHIVES, CASES, FIRST, SECOND, WITH_TABLES, Left
+from release_ledgers import ARCHIVES, CASES, FIRST, SECOND, WITH_TABLES, Left, assert_partly_delivered
 from release_tables import left_table_job, table_cases
 from release_values import COLUMNS, ValuesJob, changes_on_purpose
 from shared_sql import lose_ledger
@@ -41,6 +41,8 @@ def test_each_record_is_there_once(left_by, release, name):
     case, left = CASES[release][name], left_by(release)
     job = left.job(name)
     count = FIRST + (SECOND if case.killed else 0)
+    if case.slow_passes:
+        assert_partly_delivered(case, job)
     if case.loses_ledger:
         lose_ledger(job.service)
     if name == "shared":
