@@ -3,10 +3,11 @@
 import pytest
 
 from job import MODES
-from other_kafka import KafkaWithZooKeeper, OtherKafka
+from late import KINDS, MOMENTS, Stories
+from other_kafka import BROKERS
+from proxy import Proxy
 from recover import do, finish, kill_in_mid_batch, put_away, recover, run_to_end
 
-BROKERS = {"2.8.2": KafkaWithZooKeeper, "3.5.1": KafkaWithZooKeeper, "3.9.1": OtherKafka, "4.4.0": OtherKafka}
 UNVERIFIED = "2.8.2", "3.5.1"
 COUNT = 20_000
 BATCHES = {"batch.max.records": 2000, "batch.interval.ms": 50}
@@ -19,10 +20,21 @@ def version(request):
 
 
 @pytest.fixture(scope="module")
-def topics(version, peer):
-    with BROKERS[version](version) as kafka:
+def other_kafka(version):
+    with BROKERS[version](version, proxied=True) as kafka:
         assert f"Kafka version: {version}" in kafka.log_path.read_text()
-        yield peer.at(kafka.bootstrap)
+        yield kafka
+
+
+@pytest.fixture(scope="module")
+def topics(other_kafka, peer):
+    return peer.at(other_kafka.bootstrap)
+
+
+@pytest.fixture
+def stories(other_kafka, topics, tmp_path, name):
+    with Proxy([other_kafka]) as proxy, Stories(other_kafka, proxy, topics, tmp_path, name) as made:
+        yield made
 
 
 def kill_at(service, *steps):
@@ -64,6 +76,17 @@ def test_sql_leaves_topics_and_tables_as_one(new_orders, mode):
     run_to_end(job)
     job.assert_complete(COUNT)
     audit(job.service)
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_late_request_duplicates_nothing(stories, kind):
+    for moment in MOMENTS:
+        for single in (True, False):
+            stories.late_request(kind, single, moment).assert_quiet()
+
+
+def test_a_kill_as_a_quota_begins_duplicates_nothing(stories):
+    stories.kills_as_a_quota_begins(3)
 
 
 def test_postgresql_has_each_row_once(new_case, database):

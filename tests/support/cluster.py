@@ -31,13 +31,13 @@ class Node(Kafka):
 
 
 class Cluster:
-    def __init__(self, memory="384m", proxied=False, jvm_options=(), **properties):
-        self.nodes = [Node(memory=memory, proxied=proxied) for _ in range(NODES)]
+    def __init__(self, memory="384m", proxied=False, jvm_options=(), node=Node, **properties):
+        self.nodes = [node(memory=memory, proxied=proxied) for _ in range(NODES)]
         voters = ",".join(f"{number}@127.0.0.1:{node.controller_port}"
                           for number, node in enumerate(self.nodes, 1))
-        for number, node in enumerate(self.nodes, 1):
-            node.options = jvm_options
-            node.configure(**{
+        for number, each in enumerate(self.nodes, 1):
+            each.options = jvm_options
+            each.configure(**{
                 "node.id": number,
                 "controller.quorum.voters": voters,
                 "default.replication.factor": NODES,

@@ -20,6 +20,8 @@ The first rule that matches a request decides what becomes of it; without one it
     hold()                      the connection ends and the request is kept; Held.release() hands it to the
                                 broker on a connection of the proxy's own. With execute=True the broker also
                                 executes it now: what is kept is a second copy
+    swallow()                   as hold(), but the connection stays, and the client waits for an answer
+    preceded(call)              call() runs first; the request, and what comes behind it, wait for its end
     answer(make, in_turn)       the broker never sees it; the client gets make(request) as the body, in_turn
                                 only when the broker has answered a request from behind it. With execute=True
                                 the broker executes it, and the client gets make(request) instead of its answer
@@ -106,7 +108,7 @@ class Act:
         self.request_s, self.answer_s = how.get("request_s", 0), how.get("answer_s", 0)
         self.execute, self.make = how.get("execute", False), how.get("make")
         self.in_turn, self.gate = how.get("in_turn", False), how.get("gate")
-        self.change = how.get("change")
+        self.change, self.call = how.get("change"), how.get("call")
 
 
 def let_pass():
@@ -127,6 +129,14 @@ def cut_after():
 
 def hold(execute=False):
     return Act("hold", execute=execute)
+
+
+def swallow():
+    return Act("swallow")
+
+
+def preceded(call):
+    return Act("preceded", call=call)
 
 
 def alter(change):
@@ -277,7 +287,7 @@ class Proxy:
             self._seen.append(request)
             if rule:
                 rule.hits.append(request)
-                if act.name == "hold":
+                if act.name in ("hold", "swallow"):
                     rule.held.append(Held(request, port))
             else:
                 request.frame = b""     # records by the megabyte, and nobody asked
@@ -366,6 +376,10 @@ class _Connection:
             act = self.proxy.judge(request, self.port)
             if act.name == "cut before" or (act.name == "hold" and not act.execute):
                 return
+            if act.name == "swallow":
+                continue
+            if act.call:
+                act.call()
             if act.name == "answer" and not act.execute:
                 self._make(request, act)
                 continue

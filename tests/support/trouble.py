@@ -51,12 +51,13 @@ class Trouble:
         await_true("all replicas in sync", all_in_sync)
 
     def move_leaders(self, names, without=-1):
-        """To replicas that the seed draws."""
+        """To replicas that the seed draws. Returns how many partitions have another leader."""
         try:
-            self.topics("move_leaders", topics=list(names), without=without,
-                        seed=self.random.getrandbits(32))
+            return self.topics("move_leaders", topics=list(names), without=without,
+                               seed=self.random.getrandbits(32))["moved"]
         except PeerError as trouble:    # the cluster was just busy with itself
             print(f"leaders not moved: {trouble}")
+            return 0
 
     def free_of_leaders(self, names, number):
         """Makes this node a follower in all partitions of these topics, and no coordinator."""

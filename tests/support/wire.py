@@ -111,7 +111,7 @@ class Reader:
         if self.flexible:
             for _ in range(self.varint()):
                 self.varint()
-                self.at += self.varint()
+                self.take(self.varint())
 
 
 def is_flexible(request):
@@ -170,6 +170,30 @@ def produced(request):
     producer, epoch, sequence, count = struct.unpack_from(">qhii", batch, 43)
     return {"topic": topic, "partition": partition, "producer": producer, "epoch": epoch,
             "sequence": sequence, "count": count, "codec": ("none", "gzip", "snappy", "lz4", "zstd")[batch[22] & 7]}
+
+
+def acknowledged(request, answer):
+    """Of the answer to such a request: {error, time, throttle_ms}, and time_at, where the time is in the answer.
+    On a topic with CreateTime, the time is −1 unless the broker takes the request for a repeated one."""
+    reader = Reader(answer, is_flexible(request))
+    reader.tags()
+    assert reader.count() == 1
+    reader.text()           # topic
+    assert reader.count() == 1
+    reader.number("i")      # partition
+    found = {"error": reader.number("h")}
+    reader.number("q")      # offset
+    found |= {"time_at": reader.at, "time": reader.number("q")}
+    reader.number("q")      # start of the log
+    if request.version >= 8:
+        for _ in range(reader.count()):
+            reader.number("i")      # a refused record
+            reader.text()
+            reader.tags()
+        reader.text()       # message
+    reader.tags()
+    reader.tags()
+    return {**found, "throttle_ms": reader.number("i")}
 
 
 def _fields(request):
@@ -343,6 +367,18 @@ def rename_headers(answer, old, new):
         data[start + 21:end] = data[start + 21:end].replace(old, new)
         struct.pack_into(">I", data, start + 17, _crc32c(data[start + 21:end]))
         found = data.find(old, end)
+    return bytes(data)
+
+
+def blank_producers(answer):
+    """The answer to a Fetch with −1 as each batch's producer id, epoch and sequence number."""
+    data = bytearray(answer)
+    for start in range(len(data) - 60):
+        size, _, magic, crc = struct.unpack_from(">iibI", data, start + 8)
+        end = start + 12 + size
+        if magic == 2 and start + 61 <= end <= len(data) and _crc32c(data[start + 21:end]) == crc:
+            struct.pack_into(">qhi", data, start + 43, -1, -1, -1)
+            struct.pack_into(">I", data, start + 17, _crc32c(data[start + 21:end]))
     return bytes(data)
 
 

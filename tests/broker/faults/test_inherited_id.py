@@ -1,0 +1,176 @@
+"""An idempotent job's next process inherits the producer id and the sequence numbers of a killed one. So the broker
+takes either a late request or its successor, never both. Where a broker doesn't allow that, the job waits.
+
+CI has some of the combinations, and ONCESINK_FULL=1 has all.
+"""
+
+import base64
+import itertools
+import re
+import signal
+import struct
+import threading
+import time
+
+import pytest
+
+from full import FULL
+from late import AFTER, BEFORE, KINDS, LATER, MOMENTS, WRITTEN, Stories
+from proxy import Api, alter, answer, delay, let_pass
+from recover import copy_of
+from service import Service
+from wire import Error, acknowledged, blank_producers, produced, refusal
+
+SIZES = {"one": True, "many": False}        # records a request
+DEATHS = {"once": {}, "first_batch": {"first_batch": True}, "twice": {"deaths": 2}}
+LATE_S = 0.3        # within the default settle wait
+PRODUCERS_MAX = 4
+
+
+def cases(*dimensions, in_ci):
+    return list(itertools.product(*dimensions)) if FULL else in_ci
+
+
+@pytest.fixture
+def stories(proxied, peer, tmp_path, name):
+    kafka, proxy = proxied
+    with Stories(kafka, proxy, peer.at(kafka.bootstrap), tmp_path, name) as made:
+        yield made
+
+
+@pytest.mark.parametrize("kind, size, moment, deaths", cases(KINDS, SIZES, MOMENTS, DEATHS, in_ci=[
+    ("mirror", "many", BEFORE, "first_batch"), ("mirror", "one", AFTER, "twice"), ("mirror", "many", LATER, "once"),
+    ("merged", "one", BEFORE, "once"), ("merged", "many", AFTER, "once"), ("merged", "one", LATER, "first_batch"),
+    ("sql", "many", BEFORE, "twice"), ("sql", "one", AFTER, "first_batch"),
+    ("positions", "many", BEFORE, "once"), ("positions", "one", BEFORE, "twice"),
+    ("positions", "many", AFTER, "first_batch")]))
+def test_a_late_request_duplicates_nothing(stories, kind, size, moment, deaths):
+    stories.late_request(kind, SIZES[size], moment, **DEATHS[deaths]).assert_quiet()
+
+
+@pytest.mark.parametrize("size, moment", cases(SIZES, MOMENTS, in_ci=[("one", BEFORE), ("many", AFTER)]))
+def test_a_mirror_to_an_output_with_log_append_time_is_exact(stories, size, moment):
+    """There each answer has a time, so the answer to a repeated request looks like any other."""
+    stories.late_request("mirror", SIZES[size], moment, log_append_time=True)
+
+
+def test_a_kill_as_a_quota_begins_duplicates_nothing(stories):
+    stories.kills_as_a_quota_begins(30 if FULL else 2)
+
+
+def input_of(request):
+    """The topic that the record in a request comes from, by its header. The request isn't compressed."""
+    return re.search(rb"/([\w-]+)/\d+/\d+/0", request.frame)[1].decode()
+
+
+def hide(stories, topic):
+    """A rule: the answers to Fetch requests name another topic instead of this one."""
+    described = stories.topics("describe_topics", topics=[topic])[topic]
+    topic_id = base64.urlsafe_b64decode(described["topic_id"] + "==")
+    return stories.proxy.add(alter(lambda fetched: fetched.replace(topic_id, topic_id[::-1])), api=Api.FETCH, times=None)
+
+
+@pytest.mark.parametrize("times, nth", cases(("CreateTime", "LogAppendTime"), range(2, 11), in_ci=[
+    ("CreateTime", 4), ("LogAppendTime", 4)]))
+def test_a_frozen_job_and_a_clone_of_its_ledger_lose_nothing(stories, times, nth):
+    """The job freezes with its nth request on the way, and wakes between its clone's first two requests. The clone
+    begins with the other input, so two records may have one sequence number. Duplicates are allowed."""
+    job = stories.new_job("merged", single=True, log_append_time=times == "LogAppendTime",
+                          settings={"producer.compression.type": "none"})
+    job.feed(30)
+    gates = threading.Event(), threading.Event()
+    frozen = stories.proxy.add(delay(gate=gates[0]), api=Api.PRODUCE, nth=nth)
+    job.service.start("--until-end", ready=False)
+    topic = input_of(frozen.await_hits())
+    job.service.signal(signal.SIGSTOP)
+    hidden = hide(stories, topic)
+    first, second = (stories.proxy.add(act, api=Api.PRODUCE) for act in (let_pass(), delay(gate=gates[1])))
+    folder = copy_of(job.service)
+    clone = Service(folder, {**job.service.settings, "ledger.path": folder / "ledger.db"})
+    try:
+        clone.start("--until-end", ready=False)
+        assert input_of(first.await_hits()) != topic
+        stories.proxy.remove(hidden)
+        second.await_hits()
+        job.service.signal(signal.SIGCONT)
+        gates[0].set()
+        codes = [job.service.wait()]
+        gates[1].set()
+        codes.append(clone.wait())
+    finally:
+        clone.close()
+    result = job.check()
+    print(f"{result['doubled']} duplicates; the job has ended with {codes[0]}, its clone with {codes[1]}")
+    assert result["missing"] == 0 and set(codes) <= {0, 77}, (
+        f"{result}\n{job.service.log_tail()}\nthe clone:\n{clone.log_tail()}")
+
+
+def finish_after_a_kill(job, is_late):
+    """The kept requests are lost, or they arrive LATE_S after the kill."""
+    job.service.start("--until-end", ready=False)
+    if is_late:
+        time.sleep(LATE_S)
+        job.line.release_all()
+    assert job.service.wait() == 0, job.service.log_tail()
+    job.feed(12)
+    job.run_to_end()
+    job.assert_exact()
+
+
+REFUSALS = "OUT_OF_ORDER_SEQUENCE_NUMBER", "UNKNOWN_PRODUCER_ID", "INVALID_PRODUCER_EPOCH"
+FATES = {"lost": False, "late": True}
+
+
+@pytest.mark.parametrize("error, kind, fate", cases(REFUSALS, KINDS, FATES, in_ci=[
+    (REFUSALS[0], "mirror", "late"), (REFUSALS[0], "positions", "lost"),
+    (REFUSALS[1], "merged", "late"), (REFUSALS[2], "sql", "late")]))
+def test_a_broker_that_refuses_inherited_ids_gets_each_record_once(stories, error, kind, fate):
+    """The proxy takes a producer id only from the connection that has used it first."""
+    owners = {}
+
+    def is_inherited(request):
+        return owners.setdefault(produced(request)["producer"], request.connection) != request.connection
+
+    refused = stories.proxy.add(answer(lambda request: refusal(request, Error[error])), api=Api.PRODUCE,
+                                times=None, when=is_inherited)
+    job = stories.killed(kind, True, LATER)
+    refused.hits.clear()
+    finish_after_a_kill(job, FATES[fate])
+    assert refused.hits, "the job has inherited no id"
+    assert fate == "lost" or WRITTEN in [late.outcome for late in job.line.released]
+
+
+@pytest.mark.parametrize("kind, size, fate", cases(KINDS, SIZES, FATES, in_ci=[
+    ("mirror", "one", "late"), ("merged", "many", "lost")]))
+def test_a_broker_that_returns_no_producer_ids_gets_each_record_once(stories, kind, size, fate):
+    """With one record a request, the output has a part of the batch at the kill. With many it has none."""
+    changed = []
+
+    def blank(fetched):
+        blanked = blank_producers(fetched)
+        changed.append(blanked != fetched)
+        return blanked
+
+    stories.proxy.add(alter(blank), api=Api.FETCH, times=None)
+    job = stories.killed(kind, SIZES[size], LATER)
+    changed.clear()
+    finish_after_a_kill(job, FATES[fate])
+    assert any(changed)
+
+
+@pytest.mark.parametrize("kind", KINDS if FULL else ["merged"])
+def test_a_broker_whose_answers_always_have_a_time_costs_few_producers(stories, kind):
+    """On a topic with CreateTime, Kafka answers with a time only if it takes a request for a repeated one."""
+    def add_time(request):
+        def change(answered):
+            at = acknowledged(request, answered)["time_at"]
+            return answered[:at] + struct.pack(">q", int(1000 * time.time())) + answered[at + 8:]
+        return alter(change)
+
+    rule = stories.proxy.add(add_time, api=Api.PRODUCE, times=None)
+    job = stories.new_job(kind, single=True, settings={"batch.max.records": 15})
+    job.feed(150)
+    job.run_to_end()
+    job.assert_exact()
+    producers = {request.connection for request in rule.hits}
+    assert len(rule.hits) >= 150 and len(producers) <= PRODUCERS_MAX, job.service.log_tail()
