@@ -4,10 +4,9 @@
  *          ▲              │ refused for what it is: supply->refused
  *          └── 1,000 of them, then a turn of the loop ──┘
  *
- * Nothing waits for a single record but for these, which travel alone: the first record of an
- * output partition after a recovery (R5, late writes), and suspects, which a broker may refuse for
- * their content (C1, the refused record). Each is handed over, sent and acknowledged before
- * anything else is.
+ * Nothing waits for a single record, except for *suspects*, which a broker may refuse for their
+ * content (C1, the refused record). Each is handed over, sent and acknowledged before anything else
+ * is.
  *
  * In transactional mode what is committed is there, slice by slice (delivery_slices.c).
  *
@@ -74,13 +73,15 @@ bool delivery_begin(struct delivery *delivery, struct err *err)
     if (has_nothing_to_send(delivery)) {
         return true;
     }
-    if (!delivery_producer_connect(delivery, err)) {
+    /* The reader first: it fetches while a new producer waits for its id. */
+    if ((!is_staged && !reader_begin(delivery->reader, delivery->copying.positions, NULL, err)) ||
+        !delivery_producer_connect(delivery, err)) {
         return false;
     }
     if (records_wait_for_disk(delivery)) {
         producer_hold(delivery->producer);
     }
-    return is_staged || reader_begin(delivery->reader, delivery->copying.positions, NULL, err);
+    return true;
 }
 
 static void drop_headers(rd_kafka_headers_t *headers)
@@ -132,12 +133,11 @@ static bool is_suspect(const struct delivery *delivery, const struct output_reco
     return false;
 }
 
-/* Hands a record over that travels alone, and waits until it is acknowledged. If a suspect is
- * refused, that is its own refusal, as nothing else is on its way. */
+/* Hands a suspect over, and waits until it is acknowledged. If it is refused, that is its own
+ * refusal, as nothing else is on its way. */
 static enum producer_answer send_alone(struct delivery *delivery, struct output_record *record,
-                                       bool suspect, struct err *err)
+                                       struct err *err)
 {
-    struct output *output = &delivery->topics->outputs.items[record->output];
     struct patience patience = loop_patience(&delivery->runtime->loop, -1);
     rd_kafka_headers_t *headers = NULL; /* a copy, since the producer gets the record's own */
     enum producer_answer answer;
@@ -145,10 +145,10 @@ static enum producer_answer send_alone(struct delivery *delivery, struct output_
     bool is_back;
 
     if (!release_records(delivery, true, err) ||
-        (suspect && !producer_drain(delivery->producer, &patience, err))) {
+        !producer_drain(delivery->producer, &patience, err)) {
         return PRODUCER_BROKEN;
     }
-    if (suspect && record->headers != NULL) {
+    if (record->headers != NULL) {
         headers = rd_kafka_headers_copy(record->headers);
     }
     answer = producer_add(delivery->producer, record, err);
@@ -161,7 +161,7 @@ static enum producer_answer send_alone(struct delivery *delivery, struct output_
     is_there = producer_drain(delivery->producer, &patience, err);
     is_back = delivery->lone == NULL;
     /* The broker has refused this very record, and nothing else is in doubt. */
-    if (!is_there && suspect && is_back && err->kind == ERR_PRODUCER &&
+    if (!is_there && is_back && err->kind == ERR_PRODUCER &&
         producer_is_broken_by_content(delivery->producer) &&
         producer_is_drained(delivery->producer)) {
         return delivery->supply->refused(delivery, headers, true, err) ? PRODUCER_TAKEN
@@ -173,29 +173,21 @@ static enum producer_answer send_alone(struct delivery *delivery, struct output_
     if (is_back) {
         delivery->supply->release(delivery, record->cookie);
     }
-    if (!is_there || !delivery_producer_note_quota(delivery, err)) {
-        return PRODUCER_BROKEN;
-    }
-    output->alone = false;
-    /* Other records lie between our last one and this one. A dead producer may have sent them. */
-    if (output->place != output->next && !delivery->events.gap_seen(delivery->events.arg, err)) {
-        return PRODUCER_BROKEN;
-    }
-    return PRODUCER_TAKEN;
+    return is_there && delivery_producer_note_quota(delivery, err) ? PRODUCER_TAKEN
+                                                                   : PRODUCER_BROKEN;
 }
 
 /* *no_room_out: the producer can't take it now. */
 static bool send_record(struct delivery *delivery, struct output_record *record, bool *no_room_out,
                         struct err *err)
 {
-    bool suspect = is_suspect(delivery, record);
-    bool alone = suspect || delivery->topics->outputs.items[record->output].alone;
+    bool alone = is_suspect(delivery, record);
     enum producer_answer answer;
     rd_kafka_headers_t *headers;
 
     failpoint_delay_record();
-    answer = alone ? send_alone(delivery, record, suspect, err)
-                   : producer_add(delivery->producer, record, err);
+    answer =
+        alone ? send_alone(delivery, record, err) : producer_add(delivery->producer, record, err);
     *no_room_out = answer == PRODUCER_FULL;
     switch (answer) {
     case PRODUCER_TAKEN:
@@ -345,6 +337,7 @@ static bool send_all(struct delivery *delivery, struct err *err)
         if (turn.all) {
             delivery->events.all_sent(delivery->events.arg);
         } else if (!slice_full && !turn.moved) {
+            producer_prove(delivery->producer);
             reader_wait(delivery->reader, IDLE_STEP_MS);
         }
         if ((turn.all || slice_full) && !delivery_slice_end(delivery, turn.all, err)) {

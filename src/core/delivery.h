@@ -21,9 +21,10 @@ struct delivery_events {
     /* The delivery waits for the brokers, so the job may do other work for a moment. Returns in how
      * many ms it wants the next call at the latest; 0 = at once. */
     int (*meanwhile)(void *arg);
-    /* Something stands between our records: read it before anything else is sent (R5, late
-     * writes) */
+    /* Reads what stands between our records, before a checkpoint (R5, late writes). */
     bool (*gap_seen)(void *arg, struct err *err);
+    /* As producer_owner.read_firsts. */
+    bool (*read_firsts)(void *arg, const struct first_ack *firsts, size_t count, struct err *err);
     void *arg;
 };
 

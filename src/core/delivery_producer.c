@@ -10,6 +10,7 @@
 #include "base/failpoint.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "core/inherited_id.h"
 #include "kafka/client_cluster.h"
 #include "kafka/client_quota.h"
 #include "parts/clusters/clusters.h"
@@ -38,6 +39,13 @@ static void release(void *arg, void *cookie)
     }
 }
 
+static bool read_firsts(void *arg, const struct first_ack *firsts, size_t count, struct err *err)
+{
+    const struct delivery *delivery = arg;
+
+    return delivery->events.read_firsts(delivery->events.arg, firsts, count, err);
+}
+
 static bool make(struct delivery *delivery, bool transactional, struct err *err)
 {
     struct topics *topics = delivery->topics;
@@ -50,6 +58,7 @@ static bool make(struct delivery *delivery, bool transactional, struct err *err)
         .codec = delivery->runtime->identity->codec,
         .transactional = transactional,
         .transactional_id = delivery->runtime->transactional_id,
+        .inherited = delivery->runtime->identity->producer,
         .careful = delivery->active->producers_replaced > 1,
     };
 
@@ -57,17 +66,52 @@ static bool make(struct delivery *delivery, bool transactional, struct err *err)
     return producer_new(&options, &delivery->producer, err);
 }
 
+/* Makes an idempotent producer if there is none. It inherits the ledger's id. Otherwise the ledger
+ * gets its new id before it sends (R10, the stored id). */
+static bool make_idempotent(struct delivery *delivery, struct err *err)
+{
+    struct topics *topics = delivery->topics;
+    struct patience patience = loop_patience(&delivery->runtime->loop, -1);
+    const struct producer_id *stored = &delivery->runtime->identity->producer;
+    /* While a dead producer's request may be on its way, only a recovery gives the id up. */
+    bool is_safe = delivery->active->unwaited_ms != 0 || inherited_id_is_safe(topics);
+    struct producer_id id = PRODUCER_ID_NONE;
+
+    if (stored->id >= 0 && !is_safe) {
+        delivery_producer_end(delivery, false);
+        if (!delivery_await_disk(delivery, true, err) || !inherited_id_store(topics, id, err)) {
+            return false;
+        }
+    }
+    if (delivery->producer != NULL) {
+        return true;
+    }
+    if (!make(delivery, false, err)) {
+        return false;
+    }
+    if (stored->id >= 0) {
+        return true;
+    }
+    if (is_safe && (!producer_await_id(delivery->producer, &patience, &id, err) ||
+                    !delivery_producer_check_cluster(delivery, err) ||
+                    !delivery_await_disk(delivery, true, err))) {
+        return false;
+    }
+    return inherited_id_store(topics, id, err);
+}
+
 bool delivery_producer_connect(struct delivery *delivery, struct err *err)
 {
     struct producer_owner owner = {
         .origin = find_origin,
         .release = release,
+        .read_firsts = read_firsts,
         .make = delivery->supply->make,
         .arg = delivery,
         .keeps_input = delivery->supply->keeps_input,
     };
 
-    if (delivery->producer == NULL && !make(delivery, false, err)) {
+    if (delivery->transaction == NULL && !make_idempotent(delivery, err)) {
         return false;
     }
     producer_begin_batch(delivery->producer, &delivery->active->delivered, &owner);

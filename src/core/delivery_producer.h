@@ -4,7 +4,8 @@
 
 #include "core/delivery.h"
 
-/* Idempotent: makes the producer if there is none, and gives it the batch under way. */
+/* Gives the producer the batch under way. Idempotent: makes the producer if there is none. Then it
+ * may wait for a broker, and write the ledger (R10, the stored id). */
 MUST_CHECK bool delivery_producer_connect(struct delivery *delivery, struct err *err);
 
 /* Transactional: makes a producer that fences those before it and ends what they left open, under

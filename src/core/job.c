@@ -23,6 +23,7 @@
 #include "core/delivery_producer.h"
 #include "core/job_internal.h"
 #include "core/keeper.h"
+#include "core/keeper_ledger.h"
 #include "core/late_writes.h"
 #include "core/topics.h"
 #include "core/topics_outputs.h"
@@ -51,6 +52,14 @@ static bool hold_topic(struct job *job, const struct err *err)
            topic_pause_add(&job->topics, err);
 }
 
+/* A broker has taken another request with these sequence numbers, as it should (R11, the inherited
+ * id). */
+static bool is_about_sequence(const struct err *err)
+{
+    return err->cause == RD_KAFKA_RESP_ERR_OUT_OF_ORDER_SEQUENCE_NUMBER ||
+           err->cause == RD_KAFKA_RESP_ERR_DUPLICATE_SEQUENCE_NUMBER;
+}
+
 /* Replaces the producer after the failure in `err`, and finds out what has arrived. `is_held`: the
  * failure has paused a topic. */
 static bool recover_delivery(struct job *job, bool is_held, struct err *err)
@@ -58,10 +67,13 @@ static bool recover_delivery(struct job *job, bool is_held, struct err *err)
     const struct keeper *keeper = job->topics.keeper;
     struct patience patience = loop_patience(&job->runtime.loop, -1);
     bool is_missing = !is_held && client_errors_is_missing((rd_kafka_resp_err_t)err->cause);
+    bool lacks_records = err->cause == RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE;
 
     if (is_held || codec_is_refused(err) ||
         (job->delivery.producer != NULL && producer_is_broken_by_content(job->delivery.producer))) {
         log_debug("%s; replacing the producer", err->text);
+    } else if (keeper->reads_outputs && (lacks_records || is_about_sequence(err))) {
+        log_info("%s; reading the outputs back", err->text);
     } else {
         log_warning("%s; the outcome of what is on its way is unknown: replacing the producer and "
                     "reading %s",
@@ -80,7 +92,8 @@ static bool recover_delivery(struct job *job, bool is_held, struct err *err)
     if ((is_missing && !topics_wait(&job->topics, err)) || !topics_make_sure(&job->topics, err)) {
         return false;
     }
-    if (!keeper->replace(&job->recovery, err)) {
+    if (!keeper->replace(&job->recovery, err) ||
+        (lacks_records && !recovery_await_late(&job->recovery, err))) {
         return false;
     }
     delivery_end(&job->delivery);
@@ -125,7 +138,8 @@ static bool prepare_rest(struct job *job, struct err *err)
     if (job->active.plan.is_staged) {
         return stage_refill(job, err);
     }
-    return job->topics.paused_count == 0 || topic_pause_shorten(&job->delivery, err);
+    return job->topics.paused_count == 0 ||
+           (recovery_await_late(&job->recovery, err) && topic_pause_shorten(&job->delivery, err));
 }
 
 static bool deliver_with_one_producer(struct job *job, struct err *err)

@@ -47,6 +47,11 @@ static bool read_gaps(void *arg, struct err *err)
     return late_writes_look(&((struct job *)arg)->recovery, false, err);
 }
 
+static bool read_firsts(void *arg, const struct first_ack *firsts, size_t count, struct err *err)
+{
+    return late_writes_read_firsts(&((struct job *)arg)->recovery, firsts, count, err);
+}
+
 void job_link_steps(struct job *job)
 {
     struct runtime *runtime = &job->runtime;
@@ -65,6 +70,7 @@ void job_link_steps(struct job *job)
         .events = {.all_sent = plan_ahead,
                    .meanwhile = read_next,
                    .gap_seen = read_gaps,
+                   .read_firsts = read_firsts,
                    .arg = job},
     };
     job->planner = (struct planner){

@@ -7,13 +7,16 @@
  *            └──────────────┬───────────────────┘
  *                   outputs judged (R8, an output that lost records)
  *                           │
- *             ┌─► log ends asked → read to there ─┐   until the settle wait has passed since the
- *             └───────────────────────────────────┘   beginning and our last record
- *                                                     (R3, the settle wait; R4, reading back)
+ *            read to their ends (R4, reading back)
  *                           │
+ *            can the next producer inherit the id (R11, the inherited id)?
+ *                 │ yes                │ no (R14, the new id)
+ *                 │              read on, until the settle wait has passed since the beginning
+ *                 │              and our last record (R3, the settle wait)
+ *                 └─────────┬──────────┘
  *            delivered: per source and output partition the highest offset found
  *                           │
- *            the rest is sent, each partition's first record alone;
+ *            the rest is sent, each partition's first record alone (R12, the first record);
  *            late_writes.c checks the outputs (R5, late writes) */
 #include "core/keeper_ledger.h"
 
@@ -25,6 +28,7 @@
 #include "base/mem.h"
 #include "base/wait.h"
 #include "core/delivery_producer.h"
+#include "core/inherited_id.h"
 #include "core/keeper.h"
 #include "core/late_writes.h"
 #include "core/output_scan.h"
@@ -48,10 +52,10 @@ enum {
 
 /* ---- the settle wait with the read-back in it ---- */
 
-int64_t recovery_settle_ms(const struct config *config, bool is_replicated, struct ledger *ledger,
-                           int64_t wall_ms)
+/* `wait_ms`, unless the settings or a quota ask for another wait. */
+static int64_t settle_ms_or(int64_t wait_ms, const struct config *config, struct ledger *ledger,
+                            int64_t wall_ms)
 {
-    int64_t wait_ms = is_replicated ? SETTLE_REPLICATED_MS : SETTLE_MS;
     bool was_throttled = false;
     struct err unknown; /* then the longer wait is the safe one */
 
@@ -67,6 +71,12 @@ int64_t recovery_settle_ms(const struct config *config, bool is_replicated, stru
                    wait_ms);
     }
     return wait_ms;
+}
+
+int64_t recovery_settle_ms(const struct config *config, bool is_replicated, struct ledger *ledger,
+                           int64_t wall_ms)
+{
+    return settle_ms_or(is_replicated ? SETTLE_REPLICATED_MS : SETTLE_MS, config, ledger, wall_ms);
 }
 
 static int64_t settle_ms(const struct recovery *recovery, bool is_in_doubt)
@@ -103,10 +113,10 @@ static void tell_slow_replica(const struct output_scan *scan, bool *told)
 /* Look at the clock before asking for the end offsets: then the last read covers everything that
  * arrived until the wait was over (R3, the settle wait). Time in which the machine was suspended
  * doesn't count: the kernel sends a dead process' last requests only after it has woken up. */
-static bool wait_and_read(struct output_scan *scan, int64_t began_ms, struct err *err)
+static bool wait_and_read(struct output_scan *scan, int64_t began_ms, int64_t wait_ms,
+                          struct err *err)
 {
     struct recovery *recovery = scan->recovery;
-    const int64_t wait_ms = settle_ms(recovery, true);
     bool told = false;
 
     for (;;) {
@@ -122,7 +132,7 @@ static bool wait_and_read(struct output_scan *scan, int64_t began_ms, struct err
                       over ? ", the settle wait is over" : "");
         }
         if (over && scan->found == found && scan->hidden < 0) {
-            return output_scan_check_compaction(scan, err);
+            return true;
         }
         if (over && scan->hidden >= 0) { /* an output has records that can't be read yet */
             tell_slow_replica(scan, &told);
@@ -136,9 +146,32 @@ static bool wait_and_read(struct output_scan *scan, int64_t began_ms, struct err
     }
 }
 
+/* The outputs were read to their ends. The last producer's requests have been on their way since
+ * began_ms at the latest. Waits for them if the next producer can't inherit its id. */
+static bool inherit_or_wait(struct output_scan *scan, int64_t began_ms, struct err *err)
+{
+    struct recovery *recovery = scan->recovery;
+    const struct runtime *runtime = recovery->runtime;
+    const char *why = inherited_id_judge(recovery->topics, recovery->active, scan->has_other_id);
+    int64_t wait_ms = why != NULL ? settle_ms(recovery, true)
+                                  : settle_ms_or(0, runtime->config, runtime->ledger,
+                                                 clock_wall_ms(&runtime->clock));
+    bool waits = why != NULL || wait_ms > 0;
+
+    if (why != NULL) {
+        log_info("recovery of batch %" PRId64 ": %s; waiting %" PRId64
+                 " ms for late requests (recovery.settle.ms)",
+                 recovery->active->plan.number, why, wait_ms);
+    }
+    recovery->active->unwaited_ms = waits ? 0 : clock_monotonic_ms();
+    return (!waits || wait_and_read(scan, began_ms, wait_ms, err)) &&
+           output_scan_check_compaction(scan, err) &&
+           (why == NULL || inherited_id_store(recovery->topics, PRODUCER_ID_NONE, err));
+}
+
 /* The outputs were looked through, or the mark tells what they have. `recovered`: requests of the
- * dead producer may still arrive, so the first record of each partition travels alone (R5, late
- * writes). */
+ * dead producer may still arrive, so the first record of each partition travels alone (R12, the
+ * first record). Without headers, one sequence number always means the same record. */
 static void after_look(const struct output_scan *scan, bool recovered)
 {
     struct recovery *recovery = scan->recovery;
@@ -152,7 +185,9 @@ static void after_look(const struct output_scan *scan, bool recovered)
         return; /* nothing that comes late can be there */
     }
     for (size_t i = 0; recovered && i < outputs->count; i++) {
-        outputs->items[i].alone = true;
+        bool has_headers = !positions_apply(recovery->topics, outputs->items[i].topic);
+
+        outputs->items[i].first = has_headers ? FIRST_DUE : FIRST_NONE;
     }
     late_writes_begin(recovery, recovered ? 0 : settle_ms(recovery, false));
 }
@@ -208,8 +243,8 @@ bool recovery_look(struct recovery *recovery, struct err *err)
     output_scan_init(&scan, recovery, SCAN_BATCH);
     ok = output_scan_choose(&scan, false, err);
     if (ok && scan.count > 0 && !is_told) {
-        ok = in_doubt ? wait_and_read(&scan, recovery->runtime->began_ms, err)
-                      : output_scan_read(&scan, err);
+        ok = output_scan_read(&scan, err) &&
+             (!in_doubt || inherit_or_wait(&scan, recovery->runtime->began_ms, err));
     }
     if (ok && scan.count > 0) {
         after_look(&scan, in_doubt);
@@ -276,7 +311,7 @@ bool recovery_ask_outputs(struct recovery *recovery, struct err *err)
 
 /* While its connections stand, each request under way has an answer that will come, however slow a
  * broker is. A request that the library gives up goes back to the queue, which is purged. The
- * purge itself cuts a connection with a half-sent request: the settle wait covers that one. */
+ * purge itself cuts a connection with a half-sent request: that one stays in doubt. */
 static bool await_answers(struct recovery *recovery, struct err *err)
 {
     struct producer *producer = recovery->delivery->producer;
@@ -295,6 +330,7 @@ static bool replace_and_read_back(struct recovery *recovery, struct err *err)
 {
     struct active_batch *active = recovery->active;
     struct output_scan scan;
+    int64_t began_ms;
     bool is_known;
     bool ok;
 
@@ -324,9 +360,35 @@ static bool replace_and_read_back(struct recovery *recovery, struct err *err)
     output_scan_init(&scan, recovery, SCAN_BATCH);
     /* The settle wait begins once the leaders have answered: a stalled one may still hold
      * requests. */
-    ok = output_scan_choose(&scan, true, err) && wait_and_read(&scan, clock_monotonic_ms(), err);
+    ok = output_scan_choose(&scan, true, err);
+    began_ms = clock_monotonic_ms();
+    /* To the leaders' ends: the reason for a refusal may not be replicated yet. */
+    ok = ok && wait_and_read(&scan, began_ms, 0, err) && inherit_or_wait(&scan, began_ms, err);
     if (ok) {
         after_look(&scan, true);
+        ok = note_found(recovery, &scan, err);
+    }
+    output_scan_deinit(&scan);
+    return ok;
+}
+
+bool recovery_await_late(struct recovery *recovery, struct err *err)
+{
+    struct active_batch *active = recovery->active;
+    struct output_scan scan;
+    bool ok;
+
+    if (active->unwaited_ms == 0) {
+        return true;
+    }
+    active_batch_move(active, MOVE_DOUBT);
+    output_scan_init(&scan, recovery, SCAN_BATCH);
+    ok = late_writes_look(recovery, false, err) && output_scan_choose(&scan, true, err) &&
+         wait_and_read(&scan, active->unwaited_ms, settle_ms(recovery, true), err) &&
+         output_scan_check_compaction(&scan, err);
+    if (ok) {
+        after_look(&scan, true);
+        active->unwaited_ms = 0;
         ok = note_found(recovery, &scan, err);
     }
     output_scan_deinit(&scan);

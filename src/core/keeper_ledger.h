@@ -15,10 +15,13 @@ int64_t recovery_settle_ms(const struct config *config, bool is_replicated, stru
 
 /* At start, the outputs being arranged and the ledger's rows known: looks through the tail of every
  * output that this process hasn't looked at (transactional: learns its end only, the mark tells the
- * rest). With an unsettled batch it waits (R3, the settle wait) and reads the batch back: phase
- * READ_BACK.
+ * rest). It reads an unsettled batch back: phase READ_BACK.
  * ERR_DECISION: a stale ledger, a copy, another ledger, an output shorter than expected. */
 MUST_CHECK bool recovery_look(struct recovery *recovery, struct err *err);
+
+/* Phase READ_BACK: some records of the batch won't be sent again. Nothing competes with a late
+ * request that has them. So this waits and reads, if the recovery hasn't (R14, the new id). */
+MUST_CHECK bool recovery_await_late(struct recovery *recovery, struct err *err);
 
 /* Transactional, and the group carries no mark: asks the outputs, read_committed (O3, the look at
  * the outputs' ends; O4, the missing mark). With a batch in doubt `delivered` learns what of it is

@@ -1,5 +1,6 @@
-/* Requests of a dead process or producer that arrive after the settle wait (R5, late
- * writes). They can only be noticed, not prevented. Main thread.
+/* Requests of a dead process or producer that a broker takes after the recovery, as it has
+ * forgotten their id or we have a new one (R5, late writes). They can only be noticed, not
+ * prevented. Main thread.
  *
  * For some minutes after a start or a recovery, what stands in the outputs besides our own records
  * is read. A record of ours that a dead producer wrote there is there twice, and becomes an event.
@@ -22,6 +23,11 @@ MUST_CHECK bool late_writes_look(struct recovery *recovery, bool ends, struct er
 
 /* Nothing is on its way: the same with `ends`, if it is due, or if `now`. */
 MUST_CHECK bool late_writes_step(struct recovery *recovery, bool now, struct err *err);
+
+/* R12, the first record: reads each of them, and what stands before it. ERR_PRODUCER: a record of
+ * another incarnation stands there, or none. */
+MUST_CHECK bool late_writes_read_firsts(struct recovery *recovery, const struct first_ack *firsts,
+                                        size_t count, struct err *err);
 
 /* Do the outputs keep our headers (C3, the lost header)? Something between the job and the brokers
  * could remove them. Then a recovery would find nothing of its batch, and send it a second time.

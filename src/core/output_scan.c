@@ -14,6 +14,7 @@
 #include "base/mem.h"
 #include "base/wait.h"
 #include "config/config_tools.h"
+#include "core/inherited_id.h"
 #include "core/ownership.h"
 #include "core/topics_inputs.h"
 #include "core/topics_outputs.h"
@@ -287,6 +288,8 @@ static bool on_found(void *arg, size_t span_index, const rd_kafka_message_t *mes
     const struct range_span *span = &scan->spans[span_index];
     struct verdict_self self = runtime_self(runtime);
     struct output_seen *seen = &scan->seen[span_index];
+    struct output *output = &scan->recovery->topics->outputs.items[scan->outputs[span_index]];
+    const bool has_id = inherited_id_note_found(scan->recovery->topics, output, message);
     struct provenance provenance;
     bool known = false;
     bool over = false;
@@ -295,8 +298,8 @@ static bool on_found(void *arg, size_t span_index, const rd_kafka_message_t *mes
     seen->records++;
     seen->last = message->offset;
     if (is_counted(scan, span_index)) {
-        positions_note_last(&scan->recovery->topics->outputs.items[scan->outputs[span_index]],
-                            message);
+        positions_note_last(output, message);
+        scan->has_other_id |= !has_id;
         return true;
     }
     if (!record_headers_provenance(message, &provenance)) {
@@ -321,6 +324,7 @@ static bool on_found(void *arg, size_t span_index, const rd_kafka_message_t *mes
         }
         return true;
     case FOUND_IN_DOUBT:
+        scan->has_other_id |= !has_id;
         return found_in_doubt(scan, span_index, &provenance, message->offset, err);
     case FOUND_OTHER_LEDGER:
         if (!find_left_over(scan, span_index, &over, err)) {

@@ -44,6 +44,7 @@ struct output_scan {
      * yet, since a replica is slow; −1 = none. */
     int64_t hidden;
     int64_t found;        /* records of the batch */
+    bool has_other_id;    /* one of them lacks the ledger's producer id */
     int64_t earlier;      /* records of this ledger's earlier batches */
     int64_t doubled;      /* records that are there twice */
     int64_t ends_ms;      /* CLOCK_MONOTONIC: when the spans' ends were answered */

@@ -67,6 +67,12 @@ bool producer_new(const struct producer_options *options, struct producer **prod
 
     producer->fd = -1;
     producer->outputs = options->outputs;
+    producer->is_transactional = options->transactional;
+    for (size_t i = 0; i < options->outputs->count; i++) {
+        if (options->outputs->items[i].first == FIRST_SENT) { /* by the last producer, in vain */
+            options->outputs->items[i].first = FIRST_DUE;
+        }
+    }
     resend_guard_init(&producer->resend_guard, options->config, options->brokers);
     send_window_init(&producer->window,
                      &(struct send_window_options){
@@ -79,6 +85,9 @@ bool producer_new(const struct producer_options *options, struct producer **prod
         producer_free(producer);
         return err_wrap(err, "cannot create the producer");
     }
+    if (!options->transactional && options->inherited.id >= 0) {
+        rd_kafka_producer_id_set(producer->handle, options->inherited.id, options->inherited.epoch);
+    }
     producer->fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     if (producer->fd < 0) {
         producer_free(producer);
@@ -87,6 +96,24 @@ bool producer_new(const struct producer_options *options, struct producer **prod
     producer->queue = rd_kafka_queue_get_main(producer->handle);
     rd_kafka_queue_io_event_enable(producer->queue, producer->fd, &(uint64_t){1}, sizeof(uint64_t));
     *producer_out = producer;
+    return true;
+}
+
+bool producer_await_id(struct producer *producer, const struct patience *patience,
+                       struct producer_id *id_out, struct err *err)
+{
+    struct wait wait;
+
+    wait_init(&wait, patience);
+    while ((id_out->id = rd_kafka_producer_id(producer->handle, WAIT_STEP_MS, &id_out->epoch)) <
+           0) {
+        wait_tell_brokers("the outputs' brokers haven't given a producer id yet");
+        producer_poll(producer, 0);
+        if (!producer_check(producer, err) || !wait_check(&wait, err)) {
+            return false;
+        }
+    }
+    wait_over();
     return true;
 }
 
@@ -144,6 +171,8 @@ void producer_free(struct producer *producer)
     free(producer->topics);
     free(producer->topic_of);
     free(producer->suspects);
+    free(producer->firsts);
+    free(producer->withheld);
     if (producer->fd >= 0) {
         close(producer->fd);
     }
@@ -188,6 +217,7 @@ void producer_flush(struct producer *producer, int timeout_ms)
     producer_send_bundles(producer);
     rd_kafka_flush(producer->handle, timeout_ms);
     producer_poll(producer, 0);
+    producer_prove(producer);
 }
 
 /* librdkafka lingers for more records, for a minute if producer.linger.ms says so. A small window
@@ -196,6 +226,10 @@ void producer_await_room(struct producer *producer, int timeout_ms)
 {
     uint64_t before = producer->in_flight;
 
+    if (producer->firsts_open > 0) {
+        producer_flush(producer, timeout_ms); /* most of the window may wait for them */
+        return;
+    }
     producer_poll(producer, send_window_is_small(&producer->window) ? 0 : timeout_ms);
     if (timeout_ms > 0 && producer->in_flight == before) {
         producer_flush(producer, timeout_ms);
@@ -209,7 +243,7 @@ bool producer_is_slow(const struct producer *producer)
 
 uint64_t producer_in_flight(const struct producer *producer)
 {
-    return producer == NULL ? 0 : producer->in_flight;
+    return producer == NULL ? 0 : producer->in_flight + producer->first_count;
 }
 
 bool producer_check(const struct producer *producer, struct err *err)
@@ -225,7 +259,7 @@ bool producer_drain(struct producer *producer, const struct patience *patience, 
 {
     int64_t end = clock_monotonic_ms() + patience->timeout_ms;
 
-    while (producer->in_flight > 0 && !producer->broken) {
+    while (producer_in_flight(producer) > 0 && !producer->broken) {
         producer_flush(producer, FLUSH_STEP_MS);
         if (patience->stopped != NULL && patience->stopped(patience->arg)) {
             return err_set(err, ERR_STOPPED, 0, "asked to stop with records on their way");

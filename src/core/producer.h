@@ -6,7 +6,8 @@
  * A record's key and value aren't copied: they must live until its cookie comes back through
  * `owner.release`. Each cookie comes back exactly once, whether the record was acknowledged, has
  * failed or was purged. An acknowledgement with a valid offset is noted in the batch's `delivered`
- * table and in the outputs.
+ * table and in the outputs. Where an output's first record is due, that happens only after a
+ * reading (R12, the first record). Flush, drain and producer_await_room have that done.
  *
  * Anything else makes the producer *broken*: it takes no more records, and the caller replaces it
  * (R2, replacing a producer). Main thread. */
@@ -25,10 +26,19 @@
 
 struct producer;
 
+/* R12, the first record: a broker has acknowledged it at `offset`. */
+struct first_ack {
+    size_t output;
+    int64_t offset;
+    struct record_origin origin;
+};
+
 /* Who gives the records: told about cookies. */
 struct producer_owner {
     void (*origin)(void *arg, const void *cookie, struct record_origin *origin_out);
     void (*release)(void *arg, void *cookie);
+    /* Reads the outputs. False: not all of the records are there, and `err` breaks the producer. */
+    bool (*read_firsts)(void *arg, const struct first_ack *firsts, size_t count, struct err *err);
     record_maker *make; /* NULL: records always come whole */
     void *arg;
     bool keeps_input; /* each cookie holds an input message until it is released */
@@ -57,6 +67,8 @@ struct producer_options {
     const char *codec;            /* the ledger's (config_codec); NULL = none */
     bool transactional;           /* records are added within transactions only (transaction.h) */
     const char *transactional_id; /* then; NULL = that of the settings */
+    /* Idempotent: its id, whose numbers the outputs have. PRODUCER_ID_NONE = it gets a new one. */
+    struct producer_id inherited;
     bool careful; /* the producers before this one got nothing through: begin slowly */
 };
 
@@ -68,6 +80,10 @@ int64_t producer_turn_ms(const struct config *config);
 /* Doesn't wait for a broker. */
 MUST_CHECK bool producer_new(const struct producer_options *options, struct producer **producer_out,
                              struct err *err);
+
+/* Waits until a broker has given the idempotent producer an id. Fails as producer_drain does. */
+MUST_CHECK bool producer_await_id(struct producer *producer, const struct patience *patience,
+                                  struct producer_id *id_out, struct err *err);
 
 /* Gives up the records that haven't been sent yet. */
 void producer_purge_unsent(struct producer *producer);
@@ -109,13 +125,16 @@ void producer_poll(struct producer *producer, int timeout_ms);
  * for timeout_ms at most. */
 void producer_flush(struct producer *producer, int timeout_ms);
 
+/* R12, the first record: has the acknowledged ones read, and sends what has waited for them. */
+void producer_prove(struct producer *producer);
+
 /* After PRODUCER_FULL: waits at most timeout_ms for room, and as long again if none comes. */
 void producer_await_room(struct producer *producer, int timeout_ms);
 
 /* The outputs have taken records slowly for some time: less than memory.max.bytes would allow. */
 bool producer_is_slow(const struct producer *producer);
 
-/* How many records were added and not acknowledged. Accepts NULL. */
+/* How many records were added and don't count as delivered or failed yet. Accepts NULL. */
 uint64_t producer_in_flight(const struct producer *producer);
 
 /* false when the producer is broken: the error says which partition, and why. ERR_PRODUCER: replace
@@ -131,7 +150,7 @@ MUST_CHECK bool producer_drain(struct producer *producer, const struct patience 
 bool producer_is_broken_by_content(const struct producer *producer);
 
 /* Was every record acknowledged, refused or never sent? Then nothing can arrive later, and a broken
- * producer is replaced without waiting (R3, the settle wait). */
+ * producer is replaced without a reading (R2, replacing a producer). */
 bool producer_is_drained(const struct producer *producer);
 
 /* A copy of the suspects. The caller frees it. */

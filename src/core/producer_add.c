@@ -3,7 +3,7 @@
  *     is there room for it? ─► its topic's handle ─► into a bundle, or given alone ─► in flight
  *
  * There is no room while the send window is full, or while the record would run too far ahead of
- * others. */
+ * others. After a recovery a partition's first record travels alone (producer_first.c). */
 #include "core/producer_internal.h"
 
 #include "base/mem.h"
@@ -18,10 +18,13 @@
 
 /* librdkafka refuses it if the producer has failed or the partition is gone. Then the producer is
  * broken at once, so no later bundle is sent after the hole. */
-static void send_bundle(struct producer *producer, struct bundle *bundle)
+void producer_send_bundle(struct producer *producer, struct bundle *bundle)
 {
     rd_kafka_error_t *error;
 
+    if (producer_first_withholds(producer, bundle)) {
+        return;
+    }
     if (producer->broken) {
         producer_note_unsent(producer, bundle, RD_KAFKA_RESP_ERR__PURGE_QUEUE);
         return;
@@ -39,12 +42,13 @@ static void send_bundle(struct producer *producer, struct bundle *bundle)
 void producer_send_bundles(struct producer *producer)
 {
     for (struct bundle *bundle; (bundle = bundles_take(producer->bundles)) != NULL;) {
-        send_bundle(producer, bundle);
+        producer_send_bundle(producer, bundle);
     }
 }
 
 void producer_give_up_bundles(struct producer *producer)
 {
+    producer_first_give_up(producer);
     for (struct bundle *bundle; (bundle = bundles_take(producer->bundles)) != NULL;) {
         producer_note_unsent(producer, bundle, RD_KAFKA_RESP_ERR__PURGE_QUEUE);
     }
@@ -110,6 +114,17 @@ static void note_output(struct producer_topic *topic, int32_t partition, size_t 
     topic->outputs[partition] = output;
 }
 
+void producer_set_sequence(struct producer *producer, size_t output)
+{
+    const struct output *to = &producer->outputs->items[output];
+
+    /* R13, the duplicate answer. A reading judges the answer to a first record. */
+    if (!producer->is_transactional) {
+        rd_kafka_sequence_set(producer->topic_of[output]->handle, to->partition, to->sequence,
+                              !to->has_append_time && to->first == FIRST_NONE);
+    }
+}
+
 static struct producer_topic *topic_of(struct producer *producer, size_t output)
 {
     const struct output *to = &producer->outputs->items[output];
@@ -125,6 +140,7 @@ static struct producer_topic *topic_of(struct producer *producer, size_t output)
     if (producer->topic_of[output] == NULL) {
         producer->topic_of[output] = find_topic(producer, to->topic);
         note_output(producer->topic_of[output], to->partition, output);
+        producer_set_sequence(producer, output);
     }
     return producer->topic_of[output];
 }
@@ -147,7 +163,7 @@ static bool find_lap(struct producer *producer)
 enum producer_answer producer_add(struct producer *producer, struct output_record *record,
                                   struct err *err)
 {
-    const struct output *to = &producer->outputs->items[record->output];
+    struct output *to = &producer->outputs->items[record->output];
     struct producer_topic *topic;
     rd_kafka_error_t *error = NULL;
     enum producer_answer answer;
@@ -164,6 +180,9 @@ enum producer_answer producer_add(struct producer *producer, struct output_recor
     if (!send_window_takes(&producer->window, cost) || !find_lap(producer)) {
         return PRODUCER_FULL;
     }
+    if (to->first == FIRST_SENT && producer->bundles == NULL) {
+        return PRODUCER_FULL; /* only bundles can be withheld */
+    }
     if (producer->in_flight == 0) {
         resend_guard_reset(&producer->resend_guard);
     }
@@ -176,7 +195,7 @@ enum producer_answer producer_add(struct producer *producer, struct output_recor
             bundles_add(producer->bundles, topic->handle, to->partition, record, cost);
 
         if (full != NULL) {
-            send_bundle(producer, full);
+            producer_send_bundle(producer, full);
         }
     } else {
         error = sent_record_give(producer->handle, topic->handle, to->partition, record);
@@ -186,6 +205,11 @@ enum producer_answer producer_add(struct producer *producer, struct output_recor
         producer->in_flight++;
         producer->lap_bytes += cost;
         send_window_add(&producer->window, cost);
+        if (to->first == FIRST_DUE) {
+            producer_send_bundles(producer); /* it is alone in its bundle */
+            to->first = FIRST_SENT;
+            producer->firsts_open++;
+        }
         return PRODUCER_TAKEN;
     }
     if (rd_kafka_error_code(error) == RD_KAFKA_RESP_ERR__QUEUE_FULL) {

@@ -36,6 +36,7 @@ struct producer {
     uint64_t in_lap_before;    /* records in flight that are of the lap before */
     bool is_odd_lap;           /* a report tells its lap by that */
     bool holding;              /* producer_hold */
+    bool is_transactional;
     bool broken;
     bool by_content;    /* a refusal for content has broken it */
     struct err trouble; /* what has broken it */
@@ -43,7 +44,33 @@ struct producer {
     size_t suspect_count;
     atomic_bool tainted; /* set by broker threads */
     struct resend_guard resend_guard;
+
+    /* R12, the first record */
+    size_t firsts_open;       /* outputs in the state FIRST_SENT */
+    struct first_ack *firsts; /* acknowledged, and not read yet */
+    size_t first_count;
+    struct bundle **withheld; /* in the order of their records; they count as in flight */
+    size_t withheld_count;
 };
+
+/* Hands a bundle to librdkafka, unless it must wait for its partition's first record. */
+void producer_send_bundle(struct producer *producer, struct bundle *bundle);
+
+/* Tells librdkafka the output's sequence number, and what a success with a timestamp means. */
+void producer_set_sequence(struct producer *producer, size_t output);
+
+/* A record counts as delivered at `offset`. */
+void producer_count_delivered(struct producer *producer, size_t output, int64_t offset,
+                              const struct record_origin *origin);
+
+/* producer_first.c. A first record is acknowledged. */
+void producer_first_note(struct producer *producer, const struct first_ack *first);
+
+/* True: the bundle waits until its partition's first record is read. */
+bool producer_first_withholds(struct producer *producer, struct bundle *bundle);
+
+/* First records that aren't read count as unknown, and withheld bundles as never sent. */
+void producer_first_give_up(struct producer *producer);
 
 /* Hands the open bundles to librdkafka. */
 void producer_send_bundles(struct producer *producer);

@@ -4,9 +4,12 @@
  * about a record is one of these, and all but the first break the producer:
  *
  *     success with an offset    delivered; but one below our last record means that the output has
- *                               lost records (R8, an output that lost records)
- *     success without offset    unknown: a duplicate for Kafka, or librdkafka took a later record's
- *                               success for this one's (R1, one request at a time)
+ *                               lost records (R8, an output that lost records). A first record
+ *                               must be read first (R12, the first record)
+ *     duplicate                 unknown: the broker has a request with the same sequence numbers,
+ *                               but maybe other records (R13, the duplicate answer)
+ *     success without offset    unknown: librdkafka took a later record's success for this one's
+ *                               (R1, one request at a time)
  *     refused for content       the broker refuses the whole request: its records become suspects
  *     purged, never sent        known: it isn't there, unless a request is in doubt
  *                               (R9, the forgotten producer)
@@ -132,8 +135,18 @@ static bool has_not_arrived(const struct producer *producer, const rd_kafka_mess
 static void note_failure(struct producer *producer, const struct producer_report *report,
                          size_t output, const struct record_origin *origin)
 {
+    struct output *to = &producer->outputs->items[output];
+
     if (client_errors_kind(report->code) == ERR_CONTENT) {
         suspect_add(producer, origin, output);
+    } else if (report->code >= RD_KAFKA_RESP_ERR_UNKNOWN) { /* a broker's code */
+        to->is_refused = true;
+    }
+    /* No request was sent twice, so this may be how the broker answers each write. If a clone of
+     * the ledger has written instead, the reading stops the job. */
+    if (report->code == RD_KAFKA_RESP_ERR_DUPLICATE_SEQUENCE_NUMBER && report->offset >= 0 &&
+        producer->resend_guard.doubt == RD_KAFKA_RESP_ERR_NO_ERROR) {
+        to->has_append_time = true;
     }
     if (!report->has_not_arrived) {
         producer->unknown++;
@@ -142,17 +155,25 @@ static void note_failure(struct producer *producer, const struct producer_report
                    words_of(report->code));
 }
 
-/* R8, an output that lost records: the outputs know it now, and the job stores it and stops. */
-static void note_loss(struct producer *producer, const struct producer_report *report)
+void producer_count_delivered(struct producer *producer, size_t output, int64_t offset,
+                              const struct record_origin *origin)
 {
+    struct output *to = &producer->outputs->items[output];
+
+    if (outputs_delivered(to, offset)) {
+        to->sequence = outputs_sequence_after(to->sequence);
+        delivered_add(producer->delivered, origin->range, output, origin->offset, origin->index);
+        return;
+    }
+    /* R8, an output that lost records: the outputs know it now, and the job stores it and stops. */
     producer->unknown++;
     producer->broken = true;
     err_set(&producer->trouble, ERR_DECISION, 0,
             "output '%s'[%d] has lost records: the next one came to stand at offset %" PRId64,
-            report->topic->name, (int)report->partition, report->offset);
+            to->topic, (int)to->partition, offset);
 }
 
-/* The usual outcome is the fourth: delivered. All others leave the producer broken. */
+/* The usual outcome is the last: delivered. The first three leave the producer broken. */
 static void producer_note_report(struct producer *producer, const struct producer_report *report,
                                  void *cookie)
 {
@@ -169,10 +190,10 @@ static void producer_note_report(struct producer *producer, const struct produce
                        "acknowledged without an offset (a duplicate, or implied): read back");
     } else if (producer->unknown > 0) { /* there may be a hole before it */
         producer->unknown++;
-    } else if (outputs_delivered(&producer->outputs->items[output], report->offset)) {
-        delivered_add(producer->delivered, origin.range, output, origin.offset, origin.index);
+    } else if (producer->outputs->items[output].first != FIRST_NONE) {
+        producer_first_note(producer, &(struct first_ack){output, report->offset, origin});
     } else {
-        note_loss(producer, report);
+        producer_count_delivered(producer, output, report->offset, &origin);
     }
     producer->owner.release(producer->owner.arg, cookie);
 }
@@ -258,7 +279,7 @@ bool producer_is_broken_by_content(const struct producer *producer)
 
 bool producer_is_drained(const struct producer *producer)
 {
-    return producer->in_flight == 0 && producer->unknown == 0;
+    return producer_in_flight(producer) == 0 && producer->unknown == 0;
 }
 
 struct suspect *producer_copy_suspects(const struct producer *producer, size_t *count_out)

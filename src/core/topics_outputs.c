@@ -66,6 +66,7 @@ bool topics_outputs_arrange(struct topics *topics, const struct definition *defi
         output = &topics->outputs.items[place];
         output->stored = output->place = output->next = rows.items[i].next_offset;
         output->refreshed_wall_ms = rows.items[i].refreshed_wall_ms;
+        output->sequence = rows.items[i].sequence;
         memcpy(output->topic_id, rows.items[i].topic_id, TOPIC_ID_SIZE);
     }
     ok = lost_check_partitions(topics, definition, &rows, err);
@@ -73,6 +74,25 @@ bool topics_outputs_arrange(struct topics *topics, const struct definition *defi
     outputs_learn_ids(topics, definition);
     topics_outputs_warn_of_leaders(topics);
     return ok;
+}
+
+bool topics_outputs_add(struct topics *topics, const char *topic, int32_t partition,
+                        size_t *index_out, struct err *err)
+{
+    const bool is_new = outputs_find(&topics->outputs, topic, partition) < 0;
+    struct ledger_outputs rows = {0};
+    int64_t row;
+
+    if (is_new && !ledger_outputs_load(topics->runtime->ledger, &rows, err)) {
+        return false;
+    }
+    *index_out = outputs_add(&topics->outputs, topic, partition);
+    row = ledger_outputs_find(&rows, topic, partition);
+    if (row >= 0) {
+        topics->outputs.items[*index_out].sequence = rows.items[row].sequence;
+    }
+    ledger_outputs_deinit(&rows);
+    return true;
 }
 
 /* Its records went to a topic that was deleted since. The ids of error topics aren't watched. */
@@ -93,6 +113,7 @@ bool topics_outputs_store_one(const struct topics *topics, const struct output *
         .topic = output->topic,
         .partition = output->partition,
         .next_offset = output->place,
+        .sequence = output->sequence,
         .refreshed_wall_ms = clock_wall_ms(&topics->runtime->clock),
     };
 
@@ -112,7 +133,9 @@ bool topics_outputs_store(const struct topics *topics, struct err *err)
     for (size_t i = 0; ok && i < topics->outputs.count; i++) {
         const struct output *output = &topics->outputs.items[i];
 
-        ok = output->place == output->stored || topics_outputs_store_one(topics, output, err);
+        /* While the place stays behind `next`, the sequence number still moves. */
+        ok = (output->place == output->stored && output->place == output->next) ||
+             topics_outputs_store_one(topics, output, err);
     }
     return ok;
 }

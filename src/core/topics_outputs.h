@@ -10,6 +10,11 @@
 MUST_CHECK bool topics_outputs_arrange(struct topics *topics, const struct definition *definition,
                                        struct err *err);
 
+/* Adds an error topic's partition in mid-batch, with its stored sequence number. Accepts one that
+ * is there. Pointers to outputs become invalid. */
+MUST_CHECK bool topics_outputs_add(struct topics *topics, const char *topic, int32_t partition,
+                                   size_t *index_out, struct err *err);
+
 /* [txn] The ledger learns the place of one output, or of each whose place has moved (R6, the
  * place). All of the job's records below them must be accounted for in the same transaction or
  * before it: settled, or in the progress of the batch under way. */

@@ -42,7 +42,6 @@ void resend_guard_init(struct resend_guard *resend_guard, const struct config *c
 void resend_guard_reset(struct resend_guard *resend_guard)
 {
     resend_guard->doubt = RD_KAFKA_RESP_ERR_NO_ERROR;
-    resend_guard->is_forgotten = false;
     resend_guard->oldest_ms = INT64_MAX;
     resend_guard_learn_age(resend_guard);
 }
@@ -62,16 +61,13 @@ static void resend_guard_judge(const struct resend_guard *resend_guard, rd_kafka
     rd_kafka_resp_err_t doubt = resend_guard->doubt;
     char reason[REASON_SIZE];
 
-    if (doubt == RD_KAFKA_RESP_ERR_NO_ERROR ||
-        !(resend_guard->is_forgotten || resend_guard_has_old(resend_guard))) {
+    if (doubt == RD_KAFKA_RESP_ERR_NO_ERROR || !resend_guard_has_old(resend_guard)) {
         return;
     }
-    snprintf(reason, sizeof(reason), "a request for %.270s may be written (%s), and %s", output,
-             rd_kafka_err2str(doubt),
-             resend_guard->is_forgotten
-                 ? "a broker has lost track of the producer"
-                 : "brokers may not recognise records with such old timestamps "
-                   "again (producer.id.expiration.ms)");
+    snprintf(reason, sizeof(reason),
+             "a request for %.270s may be written (%s), and brokers may not recognise records with "
+             "such old timestamps again (producer.id.expiration.ms)",
+             output, rd_kafka_err2str(doubt));
     rd_kafka_test_fatal_error(producer, RESEND_GUARD_ENDED, reason);
 }
 
@@ -115,12 +111,6 @@ static void resend_guard_note_failure(struct resend_guard *resend_guard, rd_kafk
     case RD_KAFKA_RESP_ERR_NOT_ENOUGH_REPLICAS: /* the broker refuses before it writes */
     case RD_KAFKA_RESP_ERR_INVALID_MSG:
         return;
-    case RD_KAFKA_RESP_ERR_UNKNOWN_PRODUCER_ID:
-    case RD_KAFKA_RESP_ERR_OUT_OF_ORDER_SEQUENCE_NUMBER:
-        /* librdkafka may take a new epoch now, and number the records of all partitions anew (its
-         * #4953). No broker recognises a request after that. */
-        resend_guard->is_forgotten = true;
-        break;
     default:
         if (strstr(words, "(actions Permanent") != NULL) {
             return; /* it isn't repeated: its records are reported */

@@ -28,7 +28,6 @@ struct resend_guard {
     /* Brokers' threads use these, too. */
     _Atomic int64_t age_ms_max;        /* of a record that isn't old */
     _Atomic int64_t oldest_ms;         /* the lowest timestamp since resend_guard_reset */
-    atomic_bool is_forgotten;          /* a broker has said so: all records count as old */
     _Atomic rd_kafka_resp_err_t doubt; /* how the last request in doubt has failed; 0 = none has */
 };
 

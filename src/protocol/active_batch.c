@@ -13,7 +13,7 @@
  *
  * The moves on the right-hand side are recovery's. A batch comes there after a crash (find) or from
  * a producer whose outcome is unknown (fail). It goes back to DELIVERING once it is known what
- * arrived.
+ * arrived. Rarely it goes from READ_BACK to IN_DOUBT again (doubt; R14, the new id).
  *
  * A transactional batch goes the same way. It is DELIVERING through all its slices. Whatever goes
  * wrong in a transaction, an abort or an unclean answer included, is `fail` (T2, the unclean
@@ -52,6 +52,7 @@ static const struct {
     {PHASE_DELIVERING, MOVE_ACKNOWLEDGE, PHASE_DELIVERED},
     {PHASE_BROKEN, MOVE_DESTROY, PHASE_IN_DOUBT},
     {PHASE_IN_DOUBT, MOVE_READ_BACK, PHASE_READ_BACK},
+    {PHASE_READ_BACK, MOVE_DOUBT, PHASE_IN_DOUBT},
     {PHASE_READ_BACK, MOVE_DELIVER, PHASE_DELIVERING},
     {PHASE_DELIVERED, MOVE_SETTLE, PHASE_IDLE},
     {PHASE_DELIVERED, MOVE_DROP, PHASE_IDLE},

@@ -48,6 +48,7 @@ enum batch_move {
      * mark that was read after a new producer had fenced the old one (T5, two readings of the
      * mark) */
     MOVE_READ_BACK,
+    MOVE_DOUBT,       /* records will be left out, so late requests must be waited for after all */
     MOVE_ACKNOWLEDGE, /* the last acknowledgement came */
     MOVE_SETTLE,      /* the settlement was committed */
     MOVE_DROP, /* it has no ranges left, or a member gives it up: the ledger never hears of it */
@@ -61,6 +62,12 @@ struct active_batch {
     struct delivered delivered; /* per input range and output partition: how far */
     int64_t found_delivered;    /* records that recovery found delivered */
     int64_t producers_replaced; /* in a row, since more was found delivered than before */
+
+    /* Idempotent mode (R14, the new id). */
+    /* CLOCK_MONOTONIC: it was read back at this time without the settle wait. So a dead producer's
+     * request may still be on its way. 0 = not so. */
+    int64_t unwaited_ms;
+    unsigned vain_refusals; /* recoveries in a row that found no reason for a refusal */
 
     /* Transactional mode: a batch is committed in slices, one transaction each. What the group's
      * mark said when it was last read; `delivered` counts from there on. */

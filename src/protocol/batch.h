@@ -29,6 +29,13 @@ enum on_data_loss { ON_DATA_LOSS_STOP, ON_DATA_LOSS_CONTINUE };
  * both: recovery takes this policy from the settings (R0, the stored definition). */
 enum on_bad_record { ON_BAD_RECORD_STOP, ON_BAD_RECORD_SET_ASIDE, ON_BAD_RECORD_KEEP };
 
+/* What brokers know an idempotent producer by (R10, the stored id). */
+struct producer_id {
+    int64_t id; /* −1 = none */
+    int16_t epoch;
+};
+#define PRODUCER_ID_NONE ((struct producer_id){.id = -1})
+
 /* In definition_input.output: the records go where the user's SQL sends them. */
 #define DEFINITION_SQL UINT32_MAX
 

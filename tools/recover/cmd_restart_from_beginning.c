@@ -402,7 +402,7 @@ static bool put_outputs(const struct survey *survey, struct err *err)
         const struct ledger_output output =
             survey_output(&outputs->items[i], outputs->items[i].log[OFFSET_LOG_END]);
 
-        ok = outputs->items[i].output == NULL || ledger_output_put(survey->ledger, &output, err);
+        ok = outputs->items[i].output == NULL || ledger_output_move(survey->ledger, &output, err);
     }
     return ok;
 }

@@ -184,7 +184,7 @@ bool losses_accept(const struct survey *survey, const struct losses *losses, str
     for (size_t i = 0; ok && i < outputs->count; i++) {
         const struct ledger_output row = survey_output(&outputs->items[i], outputs->items[i].to);
 
-        ok = ledger_output_put(survey->ledger, &row, err) &&
+        ok = ledger_output_move(survey->ledger, &row, err) &&
              ledger_output_put_unordered(survey->ledger, row.topic, row.partition, err) &&
              ledger_loss_drop(survey->ledger, &losses->items[i], err);
     }

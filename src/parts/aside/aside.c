@@ -90,7 +90,9 @@ static bool error_place(struct delivery *delivery, const char *topic, int32_t in
         return false;
     }
     last.partition = input_partition % partitions;
-    *output_out = outputs_add(&delivery->topics->outputs, topic, last.partition);
+    if (!topics_outputs_add(delivery->topics, topic, last.partition, output_out, err)) {
+        return false;
+    }
     output = &delivery->topics->outputs.items[*output_out];
     if (output->reached) {
         return true; /* the batch has its place already */

@@ -44,6 +44,7 @@ bool lost_judge_input(struct reader *reader, struct source_reading *reading,
                                                  : reader->active->plan.definition.on_data_loss,
         .lost_until = input != NULL ? input->lost_until : 0,
     };
+    enum input_verdict verdict;
 
     if (!runtime_list_offsets(reader->runtime, SIDE_INPUTS, OFFSET_LOG_START, &first, 1, err) ||
         !runtime_list_offsets(reader->runtime, SIDE_INPUTS, OFFSET_LOG_END, &last, 1, err)) {
@@ -51,7 +52,15 @@ bool lost_judge_input(struct reader *reader, struct source_reading *reading,
     }
     found.log_start = first.offset;
     found.log_end = last.offset;
-    switch (verdict_on_input(&found)) {
+    verdict = verdict_on_input(&found);
+    if (verdict != INPUT_FINE && reader->active->unwaited_ms != 0 &&
+        !reader->active->plan.is_staged) {
+        /* R14, the new id: the job waits for that request, and comes here again. */
+        return err_set(err, ERR_PRODUCER, RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE,
+                       "input '%s'[%d] has lost records that a late request may still bring", topic,
+                       (int)range->partition);
+    }
+    switch (verdict) {
     case INPUT_FINE: /* it was so a moment ago: read on from the same place */
         return source_skip(reader->source, reading, found.position, err);
     case INPUT_SKIP:

@@ -10,6 +10,7 @@
 #include "base/advice.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "core/keeper_ledger.h"
 #include "core/topics_inputs.h"
 #include "ledger/ledger_database.h"
 #include "parts/stage/batch_load.h"
@@ -154,30 +155,47 @@ bool stage_read_again(struct job *job, const int64_t *from, struct records *reco
     return ok;
 }
 
-bool stage_refill(struct job *job, struct err *err)
+/* *lost_out: the position of the first record whose bytes are gone; −1 = none. */
+static bool outbox_read_bytes(struct job *job, int64_t *lost_out, struct err *err)
 {
     struct active_batch *active = &job->active;
-    size_t count = active->plan.range_count;
-    int64_t *from;
-    int32_t *epochs;
-    int64_t lost = -1;
+    int64_t *from = mem_array(active->plan.range_count, sizeof(*from));
+    int32_t *epochs = list_epochs(job);
     bool ok = true;
 
-    if (active->records.count > 0 || active->complete) {
-        return true;
-    }
+    *lost_out = -1;
+    active->outbox.lost = 0;
     for (size_t i = 0; i < active->outbox.count; i++) {
         struct outbox_record *record = &active->outbox.items[i];
 
         record->is_delivered = delivered_has(&active->delivered, 0, record->output, (int64_t)i, 0);
+        record->is_lost = false;
     }
-    from = mem_array(count, sizeof(*from));
-    epochs = list_epochs(job);
     if (outbox_needs(&active->outbox, &active->plan, from)) {
         ok = stage_read_again(job, from, &active->records, err);
-        lost = ok ? outbox_fill(&active->outbox, &active->records, epochs) : -1;
+        *lost_out = ok ? outbox_fill(&active->outbox, &active->records, epochs) : -1;
     }
     free(from);
     free(epochs);
-    return ok && (lost < 0 || judge_lost(job, (size_t)lost, err));
+    return ok;
+}
+
+bool stage_refill(struct job *job, struct err *err)
+{
+    struct active_batch *active = &job->active;
+    int64_t lost;
+
+    if (active->records.count > 0 || active->complete) {
+        return true;
+    }
+    if (!outbox_read_bytes(job, &lost, err)) {
+        return false;
+    }
+    if (lost >= 0 && active->unwaited_ms != 0) { /* a late request may still bring them */
+        records_deinit(&active->records);
+        if (!recovery_await_late(&job->recovery, err) || !outbox_read_bytes(job, &lost, err)) {
+            return false;
+        }
+    }
+    return lost < 0 || judge_lost(job, (size_t)lost, err);
 }
