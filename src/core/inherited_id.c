@@ -41,6 +41,7 @@ bool inherited_id_is_safe(struct topics *topics)
         bool has_append_time = info != NULL && info->log_append_time;
 
         while (until < outputs->count && strcmp(outputs->items[until].topic, topic) == 0) {
+            is_safe &= !outputs->items[until].drops_ids;
             has_append_time |= outputs->items[until++].has_append_time;
         }
         for (size_t i = from; has_append_time && i < until; i++) {
@@ -69,6 +70,7 @@ bool inherited_id_store(struct topics *topics, struct producer_id id, struct err
 
     for (size_t i = 0; i < topics->outputs.count; i++) {
         topics->outputs.items[i].sequence = 0;
+        topics->outputs.items[i].vain_refusals = 0;
     }
     return runtime->identity->producer.id == id.id ||
            runtime_transaction(runtime, store_id_steps, &(struct storing_id){runtime->ledger, id},
@@ -88,23 +90,24 @@ bool inherited_id_note_found(const struct topics *topics, struct output *output,
     if (message->offset >= output->next) {
         output->sequence = outputs_sequence_after(sequence);
         output->is_refused = false;
+        output->vain_refusals = 0;
     }
     return true;
 }
 
-const char *inherited_id_judge(struct topics *topics, struct active_batch *active,
-                               bool has_other_id)
+const char *inherited_id_judge(struct topics *topics, bool has_other_id)
 {
-    bool is_vain = false;
+    bool is_refused = false;
 
     for (size_t i = 0; i < topics->outputs.count; i++) {
-        is_vain |= topics->outputs.items[i].is_refused;
-        topics->outputs.items[i].is_refused = false;
+        struct output *output = &topics->outputs.items[i];
+
+        output->vain_refusals += output->is_refused ? 1 : 0;
+        output->is_refused = false;
+        is_refused |= output->vain_refusals >= VAIN_REFUSALS_MAX;
     }
-    active->vain_refusals = is_vain ? active->vain_refusals + 1 : 0;
     if (!inherited_id_is_safe(topics)) {
-        return "an output with LogAppendTime gets records from SQL, or from merged or compacted "
-               "inputs";
+        return "an output doesn't tell a duplicate from a new record";
     }
     if (topics->runtime->identity->producer.id < 0) {
         return "the ledger has no producer id";
@@ -112,8 +115,15 @@ const char *inherited_id_judge(struct topics *topics, struct active_batch *activ
     if (has_other_id) {
         return "records of the batch have another producer id, or none";
     }
-    if (active->vain_refusals >= VAIN_REFUSALS_MAX) {
-        return "the brokers refuse the producer id";
+    return is_refused ? "the brokers refuse the producer id" : NULL;
+}
+
+bool inherited_id_survives_omission(const struct outputs *outputs)
+{
+    for (size_t i = 0; i < outputs->count; i++) {
+        if (outputs->items[i].has_append_time) {
+            return false;
+        }
     }
-    return NULL;
+    return true;
 }

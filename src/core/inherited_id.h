@@ -13,9 +13,10 @@
 
 #include <librdkafka/rdkafka.h>
 
-/* R13, the duplicate answer. False: an output doesn't tell a duplicate from a write, and the same
- * sequence number may mean different records there. A frozen process and a clone of its ledger
- * would lose records if they shared an id. Also notes which outputs have LogAppendTime. */
+/* False: the ledger must name no id. Either an output drops producer ids. Or it doesn't tell a
+ * duplicate from a write, and one sequence number may mean different records there: a frozen
+ * process and a clone of its ledger would lose records (R13, the duplicate answer). Also notes
+ * which outputs have LogAppendTime. */
 bool inherited_id_is_safe(struct topics *topics);
 
 /* The next records are sent with a new id, whose sequence numbers begin at 0. With
@@ -29,7 +30,10 @@ bool inherited_id_note_found(const struct topics *topics, struct output *output,
 
 /* The batch in doubt was read back. `has_other_id`: a record of it lacks the id. Returns why the
  * next producer needs a new id; NULL = it inherits. */
-const char *inherited_id_judge(struct topics *topics, struct active_batch *active,
-                               bool has_other_id);
+const char *inherited_id_judge(struct topics *topics, bool has_other_id);
+
+/* False: the id must go when records of the batch are left out. An output relies on each sequence
+ * number meaning one record, which is no longer so. */
+bool inherited_id_survives_omission(const struct outputs *outputs);
 
 #endif

@@ -152,7 +152,7 @@ static bool inherit_or_wait(struct output_scan *scan, int64_t began_ms, struct e
 {
     struct recovery *recovery = scan->recovery;
     const struct runtime *runtime = recovery->runtime;
-    const char *why = inherited_id_judge(recovery->topics, recovery->active, scan->has_other_id);
+    const char *why = inherited_id_judge(recovery->topics, scan->has_other_id);
     int64_t wait_ms = why != NULL ? settle_ms(recovery, true)
                                   : settle_ms_or(0, runtime->config, runtime->ledger,
                                                  clock_wall_ms(&runtime->clock));
@@ -372,15 +372,12 @@ static bool replace_and_read_back(struct recovery *recovery, struct err *err)
     return ok;
 }
 
-bool recovery_await_late(struct recovery *recovery, struct err *err)
+static bool read_after_waiting(struct recovery *recovery, struct err *err)
 {
     struct active_batch *active = recovery->active;
     struct output_scan scan;
     bool ok;
 
-    if (active->unwaited_ms == 0) {
-        return true;
-    }
     active_batch_move(active, MOVE_DOUBT);
     output_scan_init(&scan, recovery, SCAN_BATCH);
     ok = late_writes_look(recovery, false, err) && output_scan_choose(&scan, true, err) &&
@@ -393,6 +390,17 @@ bool recovery_await_late(struct recovery *recovery, struct err *err)
     }
     output_scan_deinit(&scan);
     return ok;
+}
+
+bool recovery_await_late(struct recovery *recovery, struct err *err)
+{
+    struct topics *topics = recovery->topics;
+
+    if (recovery->active->unwaited_ms != 0 && !read_after_waiting(recovery, err)) {
+        return false;
+    }
+    return inherited_id_survives_omission(&topics->outputs) ||
+           inherited_id_store(topics, PRODUCER_ID_NONE, err);
 }
 
 /* ---- the keeper ---- */

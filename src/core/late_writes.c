@@ -180,12 +180,15 @@ static bool on_found(void *arg, size_t span, const rd_kafka_message_t *message, 
     struct outputs *outputs = &recovery->topics->outputs;
     const char *topic = rd_kafka_topic_name(message->rkt);
     struct provenance provenance;
+    int64_t producer_id;
     int64_t at;
 
     (void)span;
+    rd_kafka_message_sequence(message, &producer_id);
     if (record_headers_provenance(message, &provenance)) {
         for (int32_t p = 0; (at = outputs_find(outputs, topic, p)) >= 0; p++) {
             outputs->items[at].keeps_headers = true;
+            outputs->items[at].drops_ids = producer_id < 0;
         }
         return true;
     }

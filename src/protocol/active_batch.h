@@ -63,11 +63,9 @@ struct active_batch {
     int64_t found_delivered;    /* records that recovery found delivered */
     int64_t producers_replaced; /* in a row, since more was found delivered than before */
 
-    /* Idempotent mode (R14, the new id). */
-    /* CLOCK_MONOTONIC: it was read back at this time without the settle wait. So a dead producer's
-     * request may still be on its way. 0 = not so. */
+    /* CLOCK_MONOTONIC: an idempotent batch was read back at this time without the settle wait. So a
+     * dead producer's request may still be on its way (R11, the inherited id). 0 = not so. */
     int64_t unwaited_ms;
-    unsigned vain_refusals; /* recoveries in a row that found no reason for a refusal */
 
     /* Transactional mode: a batch is committed in slices, one transaction each. What the group's
      * mark said when it was last read; `delivered` counts from there on. */
