@@ -86,12 +86,9 @@ bool inherited_id_note_found(const struct topics *topics, struct output *output,
     if (id < 0 || id != topics->runtime->identity->producer.id) {
         return false;
     }
-    /* The last record in the log counts. It needn't have the highest number, since numbers wrap. */
-    if (message->offset >= output->next) {
-        output->sequence = outputs_sequence_after(sequence);
-        output->is_refused = false;
-        output->vain_refusals = 0;
-    }
+    output->sequence = outputs_sequence_after(sequence); /* not the highest one: numbers wrap */
+    output->is_refused = false;
+    output->vain_refusals = 0;
     return true;
 }
 
@@ -116,14 +113,4 @@ const char *inherited_id_judge(struct topics *topics, bool has_other_id)
         return "records of the batch have another producer id, or none";
     }
     return is_refused ? "the brokers refuse the producer id" : NULL;
-}
-
-bool inherited_id_survives_omission(const struct outputs *outputs)
-{
-    for (size_t i = 0; i < outputs->count; i++) {
-        if (outputs->items[i].has_append_time) {
-            return false;
-        }
-    }
-    return true;
 }

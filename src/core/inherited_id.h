@@ -23,17 +23,13 @@ bool inherited_id_is_safe(struct topics *topics);
  * PRODUCER_ID_NONE no later producer can inherit it. The disk has it when this returns. */
 MUST_CHECK bool inherited_id_store(struct topics *topics, struct producer_id id, struct err *err);
 
-/* A reading has found this record in the output. If it has the id, the output's numbers continue
- * after it. False: it has another id, or none. */
+/* A reading counts this record as delivered. If it has the id, the output's numbers continue after
+ * it. False: it has another id, or none. */
 bool inherited_id_note_found(const struct topics *topics, struct output *output,
                              const rd_kafka_message_t *message);
 
 /* The batch in doubt was read back. `has_other_id`: a record of it lacks the id. Returns why the
  * next producer needs a new id; NULL = it inherits. */
 const char *inherited_id_judge(struct topics *topics, bool has_other_id);
-
-/* False: the id must go when records of the batch are left out. An output relies on each sequence
- * number meaning one record, which is no longer so. */
-bool inherited_id_survives_omission(const struct outputs *outputs);
 
 #endif

@@ -372,12 +372,15 @@ static bool replace_and_read_back(struct recovery *recovery, struct err *err)
     return ok;
 }
 
-static bool read_after_waiting(struct recovery *recovery, struct err *err)
+bool recovery_await_late(struct recovery *recovery, struct err *err)
 {
     struct active_batch *active = recovery->active;
     struct output_scan scan;
     bool ok;
 
+    if (active->unwaited_ms == 0) {
+        return true;
+    }
     active_batch_move(active, MOVE_DOUBT);
     output_scan_init(&scan, recovery, SCAN_BATCH);
     ok = late_writes_look(recovery, false, err) && output_scan_choose(&scan, true, err) &&
@@ -390,17 +393,6 @@ static bool read_after_waiting(struct recovery *recovery, struct err *err)
     }
     output_scan_deinit(&scan);
     return ok;
-}
-
-bool recovery_await_late(struct recovery *recovery, struct err *err)
-{
-    struct topics *topics = recovery->topics;
-
-    if (recovery->active->unwaited_ms != 0 && !read_after_waiting(recovery, err)) {
-        return false;
-    }
-    return inherited_id_survives_omission(&topics->outputs) ||
-           inherited_id_store(topics, PRODUCER_ID_NONE, err);
 }
 
 /* ---- the keeper ---- */

@@ -155,19 +155,25 @@ static bool tell_doubles(struct output_scan *scan, struct err *err)
 }
 
 static void note_delivered(struct output_scan *scan, size_t span, size_t range,
-                           const struct provenance *provenance, int64_t offset)
+                           const struct provenance *provenance, const rd_kafka_message_t *message)
 {
+    const struct topics *topics = scan->recovery->topics;
+    const size_t output = scan->outputs[span];
+
     scan->last_ours_ms = scan->ends_ms; /* it lies below the end that was told then */
     scan->found++;
-    if (!delivered_add(&scan->recovery->active->delivered, range, scan->outputs[span],
-                       provenance->offset, provenance->index)) {
-        note_double(scan, span, offset);
+    if (!delivered_add(&scan->recovery->active->delivered, range, output, provenance->offset,
+                       provenance->index)) {
+        note_double(scan, span, message->offset);
+    } else if (!inherited_id_note_found(topics, &topics->outputs.items[output], message)) {
+        scan->has_other_id = true;
     }
 }
 
 /* Of a SQL pipeline's batch: its header has a position in the outbox. */
 static bool found_staged(struct output_scan *scan, size_t span_index,
-                         const struct provenance *provenance, int64_t offset, struct err *err)
+                         const struct provenance *provenance, const rd_kafka_message_t *message,
+                         struct err *err)
 {
     const struct active_batch *active = scan->recovery->active;
     const struct range_span *span = &scan->spans[span_index];
@@ -178,22 +184,23 @@ static bool found_staged(struct output_scan *scan, size_t span_index,
             err, ERR_DECISION, 0,
             "'%s'[%d] offset %" PRId64 " says that it is of batch %" PRId64
             ", whose outbox has no such record: a copy of this ledger has run; how far: %s",
-            span->topic, (int)span->partition, offset, provenance->batch,
+            span->topic, (int)span->partition, message->offset, provenance->batch,
             advice_command("reconcile").text);
     }
-    note_delivered(scan, span_index, 0, provenance, offset);
+    note_delivered(scan, span_index, 0, provenance, message);
     return true;
 }
 
 static bool found_in_doubt(struct output_scan *scan, size_t span_index,
-                           const struct provenance *provenance, int64_t offset, struct err *err)
+                           const struct provenance *provenance, const rd_kafka_message_t *message,
+                           struct err *err)
 {
     struct active_batch *active = scan->recovery->active;
     const struct range_span *span = &scan->spans[span_index];
     size_t range;
 
     if (active->plan.is_staged) {
-        return found_staged(scan, span_index, provenance, offset, err);
+        return found_staged(scan, span_index, provenance, message, err);
     }
     if (batch_find_range(&active->plan, provenance->topic, provenance->partition) < 0) {
         scan->earlier++; /* its topic was deleted since, and a person had it forgotten */
@@ -204,11 +211,11 @@ static bool found_in_doubt(struct output_scan *scan, size_t span_index,
                        "'%s'[%d] offset %" PRId64 " says that it is record '%s'[%d] offset %" PRId64
                        " of batch %" PRId64
                        ", which has no such record: a copy of this ledger has run; how far: %s",
-                       span->topic, (int)span->partition, offset, provenance->topic,
+                       span->topic, (int)span->partition, message->offset, provenance->topic,
                        (int)provenance->partition, provenance->offset, provenance->batch,
                        advice_command("reconcile").text);
     }
-    note_delivered(scan, span_index, range, provenance, offset);
+    note_delivered(scan, span_index, range, provenance, message);
     return true;
 }
 
@@ -289,7 +296,6 @@ static bool on_found(void *arg, size_t span_index, const rd_kafka_message_t *mes
     struct verdict_self self = runtime_self(runtime);
     struct output_seen *seen = &scan->seen[span_index];
     struct output *output = &scan->recovery->topics->outputs.items[scan->outputs[span_index]];
-    const bool has_id = inherited_id_note_found(scan->recovery->topics, output, message);
     struct provenance provenance;
     bool known = false;
     bool over = false;
@@ -299,7 +305,7 @@ static bool on_found(void *arg, size_t span_index, const rd_kafka_message_t *mes
     seen->last = message->offset;
     if (is_counted(scan, span_index)) {
         positions_note_last(output, message);
-        scan->has_other_id |= !has_id;
+        scan->has_other_id |= !inherited_id_note_found(scan->recovery->topics, output, message);
         return true;
     }
     if (!record_headers_provenance(message, &provenance)) {
@@ -324,8 +330,7 @@ static bool on_found(void *arg, size_t span_index, const rd_kafka_message_t *mes
         }
         return true;
     case FOUND_IN_DOUBT:
-        scan->has_other_id |= !has_id;
-        return found_in_doubt(scan, span_index, &provenance, message->offset, err);
+        return found_in_doubt(scan, span_index, &provenance, message, err);
     case FOUND_OTHER_LEDGER:
         if (!find_left_over(scan, span_index, &over, err)) {
             return false;

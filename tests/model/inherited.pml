@@ -21,10 +21,10 @@
  *   -DCHECKPOINT (R6)   -DPOSITIONS (R7)   -DOLD: its first process stores no id   -DWRAP: its first number is the highest one
  * Changing a rule (`cases` says what each flag does):
  *   R10  -DID_UNSYNCED -DNO_NUMBER -DANY_NUMBER -DTOOL_KEEPS_ID -DSTART_KEEPS_ID
- *   R11  -DNO_HEIR -DHIGHEST -DSTORED_ONLY -DWATERMARK -DANY_MEMORY
+ *   R11  -DNO_HEIR -DHIGHEST -DSTORED_ONLY -DUNCOUNTED -DWATERMARK -DANY_MEMORY
  *   R12  -DNO_PROOF -DNOT_ALONE -DLARGE_FIRST -DSAME_INCARNATION
  *   R13  -DSIGN_IGNORED -DENDS_LATE -DCHANGES_ID -DANY_TOPIC -DANY_WRITER
- *   R14  -DNO_WAIT -DNO_READING -DANY_RECORD -DTIMES=n -DONE_COUNT -DONLY_REFUSALS -DANY_FAILURE -DPLACES_MOVE -DIN_STEP
+ *   R14  -DNO_WAIT -DNO_READING -DANY_RECORD -DTIMES=n -DONE_COUNT -DONLY_REFUSALS -DANY_FAILURE
  *        -DPAUSE_NO_WAIT -DPAUSE_OWN_ONLY -DPAUSE_NEW_ID
  */
 #ifndef A
@@ -247,15 +247,12 @@ inline read_record() {
     i = LOG(p,o).input;
 #ifdef POSITIONS
 #define OF_BATCH (o == tip[p]-1)
-    done[i]++;                              /* R7: the records are counted, and the last one is compared */
+    done[i]++; counts = true;               /* R7: the records are counted, and the last one is compared */
     WHEN(OF_BATCH && LOG(p,o).n != done[i]-1) stop() END;
 #else
 #define OF_BATCH (LOG(p,o).batch == ledger.batch)
     counts = OF_BATCH && LOG(p,o).n >= done[i];
     WHEN(counts) done[i] = LOG(p,o).n + 1 END;
-#ifdef IN_STEP                              /* a record that has the id, but doesn't count, shifts the numbers against the records */
-    needs_id = needs_id || HAS_ID(LOG(p,o)) && !counts;
-#endif
 #ifndef ANY_WRITER                          /* O3: the ledger doesn't know the record's batch or incarnation */
     WHEN(LOG(p,o).batch > ledger.batch || LOG(p,o).born % 2 != g && LOG(p,o).born > cloned_at) stop() END;
 #endif
@@ -263,8 +260,10 @@ inline read_record() {
     WHEN(done[i] > ledger.until[i]) stop() END;
 #if defined(HIGHEST)
     WHEN(HAS_ID(LOG(p,o)) && LOG(p,o).number >= highest) highest = LOG(p,o).number; number[p] = NEXT(highest, 1) END;
-#elif !defined(STORED_ONLY)
+#elif defined(UNCOUNTED)
     WHEN(HAS_ID(LOG(p,o))) number[p] = NEXT(LOG(p,o).number, 1) END;
+#elif !defined(STORED_ONLY)
+    WHEN(HAS_ID(LOG(p,o)) && counts) number[p] = NEXT(LOG(p,o).number, 1) END;
 #endif
 #ifndef ANY_RECORD
     needs_id = needs_id || OF_BATCH && !HAS_ID(LOG(p,o))
@@ -397,11 +396,7 @@ proctype job(byte g; byte born) {
 #ifndef NO_READING
         read_back();
 #endif
-        new_id();
-#ifdef PLACES_MOVE
-        store()
-#endif
-        }
+        new_id() }
 #ifdef ID_UNSYNCED
     :: d_step { step == SEND && ledger.id != id -> ledger.id = id }
 #endif
