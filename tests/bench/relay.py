@@ -82,6 +82,8 @@ ROWS = {
        for size, of_size in SIZES.items() for kind, of_kind in INPUTS.items()},
     "ready": Row(service_times.ready),
     "kill-idempotent": Row(service_times.kills("idempotent")),
+    "kill-replicated": Row(service_times.kills_replicated),
+    "kill-partitions": Row(service_times.kills_wide),
     "kill-transactional": Row(service_times.kills("transactional")),
     "idle": Row(service_times.idle),
     "partitions": Row(service_times.partitions),

@@ -3,25 +3,27 @@ and what a thousand input partitions take.
 
 ready           from a process' start to its READY=1 to the service manager, with a ledger that exists and a broker that
                 is there; and to its first record in the output, with records waiting.
-kill-…          SIGKILL in mid-batch and a new start at once: from that start to the first new record that a reader
-                sees (idempotent: any reader; transactional: one of what is committed).
+kill-…          SIGKILL in mid-batch and a new start: from that start to the first new record that a reader can see
+                (idempotent: any reader; transactional: one of what is committed). Default settings, but ticks of 100 ms.
 idle            connected, nothing comes, ticks of a second: memory and CPU, before and after a backlog.
 partitions      a thousand input partitions with records in each: the time of a plan and the peak of memory.
 """
 
+import functools
 import os
 import re
 import statistics
 import time
 
+from cluster import Cluster
 from figures import at_most, check, percentile
 from job import Job
 from manager import Manager
 from measured import status_kib
+from peer import Peer
 
 READY_MS_MAX = 100
-COMMITTED_S_MAX = 1
-SETTLE_MS, AFTER_SETTLE_S = 1000, 0.3
+COMMITTED_S_MAX, IDEMPOTENT_S_MAX, WIDE_S_MAX = 1, 0.3, 1
 BATCH = 100_000         # in doubt when killed
 MISSES_MAX = 5          # kills in a row that came too late
 LAND_S = 0.1            # for requests that the dead process had on the wire
@@ -104,37 +106,61 @@ def kill_in_mid_batch(job, settled):
 
 def restart_s(job):
     """Starts it; seconds to the first record that is new to a reader."""
-    before = job.tally()["records"]
-    job.service.start(ready=False)
     if job.isolation == "read_uncommitted":
-        time.sleep(LAND_S)              # far less than the settle wait: these are the dead process' own
-        before = job.tally()["records"]
-    while job.tally(first=True)["records"] <= before:
+        time.sleep(LAND_S)
+        visible = functools.partial(written, job)
+    else:
+        job.tally()
+        def visible():
+            return job.tally(first=True)["records"]
+    before = visible()
+    job.service.start(ready=False)
+    while visible() <= before:
         assert job.service.running() and time.monotonic() < job.service.began + 60, job.service.log_tail()
     return time.monotonic() - job.service.began
 
 
+def time_kills(stage, topics, mode, limit_s, partitions=3):
+    job = Job(topics, stage.folder, stage.name(f"kill-{mode}"), inputs={"in": partitions}, outputs={"out": partitions},
+              configs={"in": NO_INDEX, "out": NO_INDEX} if partitions == PARTITIONS else None,
+              settings={"delivery.mode": mode, "batch.interval.ms": 100, **stage.settings})
+    took, whole, settled, misses = [], [], 0, 0
+    while len(took) < stage.how.kills:
+        hit = kill_in_mid_batch(job, settled)
+        misses = 0 if hit else misses + 1
+        assert misses < MISSES_MAX, "every kill comes too late"
+        if hit:
+            took.append(restart_s(job))
+            await_settled(job, settled + BATCH, step_s=0.02)
+            whole.append(time.monotonic() - job.service.began)
+            job.service.stop()
+        settled += BATCH
+    job.assert_exactly_once(settled)
+    job.close()
+    return {"about": f"{mode}, {partitions} partitions, {len(took)} kills in the middle of a batch of {BATCH:,}",
+            "took_s": took, "whole_s": whole,
+            "checks": [at_most("start to first new output, s", statistics.median(took), limit_s, "{:.2f}",
+                               f" ({spread(took, '{:.2f}')})"),
+                       check("start to the settled batch, s", f"{statistics.median(whole):.2f} ({spread(whole, '{:.2f}')})")]}
+
+
 def kills(mode):
-    def run(stage):
-        job = new_job(stage, f"kill-{mode}", delivery_mode=mode, batch_interval_ms=100,
-                      recovery_settle_ms=SETTLE_MS)
-        took, settled, misses = [], 0, 0
-        while len(took) < stage.how.kills:
-            hit = kill_in_mid_batch(job, settled)
-            misses = 0 if hit else misses + 1
-            assert misses < MISSES_MAX, "every kill comes too late"
-            if hit:
-                took.append(restart_s(job))
-                job.await_relayed(settled + BATCH)
-                job.service.stop()
-            settled += BATCH
-        job.assert_exactly_once(settled)
-        job.close()
-        limit = COMMITTED_S_MAX if mode == "transactional" else SETTLE_MS / 1000 + AFTER_SETTLE_S
-        return {"about": f"{mode}, {len(took)} kills in the middle of a batch of {BATCH:,}", "took_s": took,
-                "checks": [at_most("start to first new output, s", statistics.median(took), limit, "{:.2f}",
-                                   f" ({spread(took, '{:.2f}')})")]}
-    return run
+    limit_s = COMMITTED_S_MAX if mode == "transactional" else IDEMPOTENT_S_MAX
+    return lambda stage: time_kills(stage, stage.topics, mode, limit_s)
+
+
+def kills_wide(stage):
+    return time_kills(stage, stage.topics, "idempotent", WIDE_S_MAX, PARTITIONS)
+
+
+def kills_replicated(stage):
+    """On three brokers of its own, each with a replica of each partition."""
+    peer = Peer().start()
+    try:
+        with Cluster() as cluster:
+            return time_kills(stage, peer.at(cluster.bootstrap), "idempotent", IDEMPOTENT_S_MAX)
+    finally:
+        peer.close()
 
 
 # ── idle ────────────────────────────────────────────────────────────────────────────────────────
@@ -201,12 +227,12 @@ def plans(job, partitions=PARTITIONS):
     return [list(part) for part in zip(*found)]
 
 
-def await_settled(job, count, timeout_s=120):
+def await_settled(job, count, timeout_s=120, step_s=0.2):
     """Waits for the ledger: a reader of so many partitions would take the broker's time from the job."""
     deadline = time.monotonic() + timeout_s
     while job.service.one("SELECT records FROM totals")["records"] < count:
         assert job.service.running() and time.monotonic() < deadline, job.service.log_tail()
-        time.sleep(0.2)
+        time.sleep(step_s)
 
 
 def partitions(stage):
