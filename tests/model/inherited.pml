@@ -23,7 +23,7 @@
  *   R10  -DID_UNSYNCED -DNO_NUMBER -DANY_NUMBER -DTOOL_KEEPS_ID -DSTART_KEEPS_ID
  *   R11  -DNO_HEIR -DHIGHEST -DSTORED_ONLY -DUNCOUNTED -DWATERMARK -DANY_MEMORY
  *   R12  -DNO_PROOF -DNOT_ALONE -DLARGE_FIRST -DSAME_INCARNATION
- *   R13  -DSIGN_IGNORED -DENDS_LATE -DCHANGES_ID -DANY_TOPIC -DANY_WRITER
+ *   R13  -DSIGN_IGNORED -DENDS_LATE -DCHANGES_ID -DANY_TOPIC
  *   R14  -DNO_WAIT -DNO_READING -DANY_RECORD -DTIMES=n -DONE_COUNT -DONLY_REFUSALS -DANY_FAILURE
  *        -DPAUSE_NO_WAIT -DPAUSE_OWN_ONLY -DPAUSE_NEW_ID
  */
@@ -253,9 +253,8 @@ inline read_record() {
 #define OF_BATCH (LOG(p,o).batch == ledger.batch)
     counts = OF_BATCH && LOG(p,o).n >= done[i];
     WHEN(counts) done[i] = LOG(p,o).n + 1 END;
-#ifndef ANY_WRITER                          /* O3: the ledger doesn't know the record's batch or incarnation */
+    /* O3: the ledger doesn't know the record's batch or incarnation */
     WHEN(LOG(p,o).batch > ledger.batch || LOG(p,o).born % 2 != g && LOG(p,o).born > cloned_at) stop() END;
-#endif
 #endif
     WHEN(done[i] > ledger.until[i]) stop() END;
 #if defined(HIGHEST)
