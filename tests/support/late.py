@@ -54,7 +54,7 @@ class Line:
         self._lock = threading.Lock()
         self._holding, self._passes = None, 0
         self._newest = self._dead = 0       # numbers of connections
-        proxy.add(self._judge, times=None, when=lambda request: request.client == client)
+        self.rule = proxy.add(self._judge, times=None, when=lambda request: request.client == client)
 
     def hold(self, passes=0, cut=False):
         """Keeps each Produce request after the next `passes`. With `cut`, each one also ends its connection."""
@@ -278,8 +278,9 @@ class Stories:
             job.service.close()
 
     def new_job(self, kind, **how):
-        self.jobs.append(KINDS[kind](self.topics, self.folder, f"{self.name}-{len(self.jobs)}", self.proxy,
-                                     [self.kafka], **how))
+        """`kind`: a name of KINDS, or a class."""
+        self.jobs.append(KINDS.get(kind, kind)(self.topics, self.folder, f"{self.name}-{len(self.jobs)}", self.proxy,
+                                               [self.kafka], **how))
         return self.jobs[-1]
 
     def killed(self, kind, single, moment, first_batch=False, deaths=1, **how):

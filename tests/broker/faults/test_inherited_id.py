@@ -5,9 +5,11 @@ CI has some of the combinations, and ONCESINK_FULL=1 has all.
 """
 
 import base64
+import contextlib
 import itertools
 import re
 import signal
+import sqlite3
 import struct
 import threading
 import time
@@ -15,9 +17,10 @@ import time
 import pytest
 
 from full import FULL
-from late import AFTER, BEFORE, KINDS, LATER, MOMENTS, WRITTEN, Stories
+from job import Job
+from late import AFTER, BEFORE, KINDS, LATER, MOMENTS, WRITTEN, DeadLetters, Mirror, Stories, records_of
 from proxy import Api, alter, answer, delay, let_pass
-from recover import copy_of
+from recover import copy_of, ends
 from service import Service
 from wire import Error, acknowledged, blank_producers, produced, refusal
 
@@ -56,6 +59,92 @@ def test_a_mirror_to_an_output_with_log_append_time_is_exact(stories, size, mome
 
 def test_a_kill_as_a_quota_begins_duplicates_nothing(stories):
     stories.kills_as_a_quota_begins(30 if FULL else 2)
+
+
+def test_sequence_numbers_wrap(stories):
+    """A broker takes any first number, so the ledger can claim that the id has come far."""
+    job = stories.killed("merged", True, LATER, first_batch=True)
+    job.line.kept.clear()
+    with contextlib.closing(sqlite3.connect(job.service.ledger)) as ledger, ledger:
+        ledger.execute("UPDATE oncesink_output SET next_sequence = 2147483645, "
+                       "producer_id = (SELECT producer_id FROM oncesink_ledger)")
+    job.line.hold(passes=6)
+    job.service.start(ready=False)
+    job.await_held()
+    job.kill(lambda: AFTER)
+    assert [produced(late.request)["sequence"] for late in job.line.kept] == [3]
+    job.run_to_end()
+    job.assert_exact()
+    assert "for late requests" not in job.service.log_path.read_text()
+
+
+def test_an_error_topic_keeps_its_numbers_until_a_later_batch_needs_them(stories):
+    """The batch in doubt has no dead letter, so its recovery doesn't read the error topic."""
+    job = stories.new_job(DeadLetters)
+    job.service.start()
+    for _ in range(3):
+        job.feed(6)
+    job.await_true("all is delivered", job.is_settled)
+    job.line.hold()
+    Mirror.feed(job, 6)
+    job.await_held()
+    job.kill(lambda: AFTER)
+    job.service.start()
+    job.await_true("the batch is finished", job.is_settled)
+    for _ in range(3):
+        job.feed(6)
+    job.await_true("all is delivered", job.is_settled)
+    job.service.stop()
+    job.assert_exact()
+    assert "reading the outputs back" not in job.service.log_path.read_text()
+
+
+class TwoTopics(Mirror):
+    def make(self, folder):
+        job = Job(self.topics, folder, self.name, inputs={"a": 1, "b": 1}, outputs={"a_out": 1, "b_out": 1},
+                  route="{topic}_out")
+        return job, list(job.outputs)
+
+
+def test_a_paused_topic_keeps_what_a_late_request_has_brought(stories):
+    """The late request arrives after the recovery's reading, while its successors are refused for their content."""
+    job = stories.killed(TwoTopics, False, LATER, first_batch=True)
+    job.line.kept = [late for late in job.line.kept if late.place[0].endswith("a_out")]
+    kept, = job.line.kept
+    refusals = itertools.count(1)
+
+    def refuse(request):
+        if next(refusals) == 2:     # the record travels alone now, so this refusal pauses the topic
+            job.line.release_all()
+        return refusal(request, Error.MESSAGE_TOO_LARGE)
+
+    stories.proxy.remove(job.line.rule)
+    rule = stories.proxy.add(answer(refuse), api=Api.PRODUCE, times=None,
+                             when=lambda request: produced(request)["topic"] == kept.place[0])
+    job.service.start()
+    job.service.await_log("stands still, and the others go on")
+    job.service.stop()
+    stories.proxy.remove(rule)
+    job.run_to_end()
+    assert kept.outcome == WRITTEN
+    job.assert_exact()
+
+
+@pytest.mark.parametrize("kind", ["mirror", "sql"])
+def test_records_that_a_late_request_brings_arent_missed_in_the_input(stories, kind):
+    job = stories.new_job(kind)
+    job.feed(1)
+    job.line.hold()
+    job.service.start(ready=False)
+    job.await_held()
+    job.kill(lambda: LATER)
+    topic, = job.service.settings["input.topics"].split(",")
+    stories.topics("delete_records", before={topic: ends(stories.topics, topic)})
+    job.service.start("--until-end", ready=False)
+    job.service.await_log("0 of at most 1 records were delivered")
+    job.line.release_all()
+    assert job.service.wait() == 0, job.service.log_tail()
+    assert sum(len(records_of(stories.topics, output)) for output in job.outputs) == 1
 
 
 def input_of(request):
