@@ -19,6 +19,7 @@
 #include "core/copying.h"
 #include "core/delivery_producer.h"
 #include "core/delivery_slices.h"
+#include "core/inherited_id.h"
 #include "parts/positions/positions.h"
 #include "parts/stage/stage.h"
 
@@ -185,6 +186,10 @@ static bool send_record(struct delivery *delivery, struct output_record *record,
     enum producer_answer answer;
     rd_kafka_headers_t *headers;
 
+    if (delivery->transaction == NULL &&
+        !inherited_id_check_record(delivery->topics, record, err)) {
+        return false;
+    }
     failpoint_delay_record();
     answer =
         alone ? send_alone(delivery, record, err) : producer_add(delivery->producer, record, err);

@@ -74,7 +74,7 @@ static bool make_idempotent(struct delivery *delivery, struct err *err)
     struct patience patience = loop_patience(&delivery->runtime->loop, -1);
     const struct producer_id *stored = &delivery->runtime->identity->producer;
     /* While a dead producer's request may be on its way, only a recovery gives the id up. */
-    bool is_safe = delivery->active->unwaited_ms != 0 || inherited_id_is_safe(topics);
+    bool is_safe = delivery->active->inherited_ms != 0 || inherited_id_is_safe(topics);
     struct producer_id id = PRODUCER_ID_NONE;
 
     if (stored->id >= 0 && !is_safe) {

@@ -32,24 +32,44 @@ static bool output_has_one_source(const struct topics *topics, const char *outpu
 
 bool inherited_id_is_safe(struct topics *topics)
 {
-    struct outputs *outputs = &topics->outputs;
+    struct output *items = topics->outputs.items;
+    const size_t *order = topics->outputs.order;
+    const size_t count = topics->outputs.count;
     bool is_safe = true;
 
-    for (size_t from = 0, until = 0; from < outputs->count; from = until) {
-        const char *topic = outputs->items[from].topic;
+    for (size_t from = 0, until = 0; from < count; from = until) {
+        const char *topic = items[order[from]].topic;
         const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_OUTPUTS, topic);
-        bool has_append_time = info != NULL && info->log_append_time;
+        bool hides_duplicates = info != NULL && info->log_append_time;
 
-        while (until < outputs->count && strcmp(outputs->items[until].topic, topic) == 0) {
-            is_safe &= !outputs->items[until].drops_ids;
-            has_append_time |= outputs->items[until++].has_append_time;
+        for (; until < count && strcmp(items[order[until]].topic, topic) == 0; until++) {
+            hides_duplicates |= items[order[until]].hides_duplicates;
+            is_safe &= !items[order[until]].drops_ids;
         }
-        for (size_t i = from; has_append_time && i < until; i++) {
-            outputs->items[i].has_append_time = true;
+        for (size_t i = from; i < until; i++) {
+            items[order[i]].hides_duplicates = hides_duplicates;
+            items[order[i]].is_judged = true;
         }
-        is_safe = is_safe && (!has_append_time || output_has_one_source(topics, topic));
+        is_safe = is_safe && (!hides_duplicates || output_has_one_source(topics, topic));
     }
     return is_safe;
+}
+
+bool inherited_id_check_record(struct topics *topics, const struct output_record *record,
+                               struct err *err)
+{
+    struct output *output = &topics->outputs.items[record->output];
+
+    if (record->timestamp_ms < 0 && !output->hides_duplicates) {
+        output->hides_duplicates = true; /* a duplicate's answer would have no timestamp either */
+        output->is_judged = false;
+    }
+    if (output->is_judged || inherited_id_is_safe(topics) ||
+        topics->runtime->identity->producer.id < 0) {
+        return true;
+    }
+    return err_set(err, ERR_PRODUCER, RD_KAFKA_RESP_ERR_DUPLICATE_SEQUENCE_NUMBER,
+                   "output '%s' doesn't tell a duplicate from a new record", output->topic);
 }
 
 struct storing_id {
@@ -113,4 +133,14 @@ const char *inherited_id_judge(struct topics *topics, bool has_other_id)
         return "records of the batch have another producer id, or none";
     }
     return is_refused ? "the brokers refuse the producer id" : NULL;
+}
+
+bool inherited_id_before_omission(struct topics *topics, struct err *err)
+{
+    for (size_t i = 0; i < topics->outputs.count; i++) {
+        if (topics->outputs.items[i].hides_duplicates) {
+            return inherited_id_store(topics, PRODUCER_ID_NONE, err);
+        }
+    }
+    return true;
 }

@@ -52,8 +52,8 @@ static bool hold_topic(struct job *job, const struct err *err)
            topic_pause_add(&job->topics, err);
 }
 
-/* A broker has taken another request with these sequence numbers, as it should (R11, the inherited
- * id). */
+/* These ends of a producer are part of the protocol (R11, the inherited id; R13, the duplicate
+ * answer). */
 static bool is_about_sequence(const struct err *err)
 {
     return err->cause == RD_KAFKA_RESP_ERR_OUT_OF_ORDER_SEQUENCE_NUMBER ||
@@ -73,7 +73,7 @@ static bool recover_delivery(struct job *job, bool is_held, struct err *err)
         (job->delivery.producer != NULL && producer_is_broken_by_content(job->delivery.producer))) {
         log_debug("%s; replacing the producer", err->text);
     } else if (keeper->reads_outputs && (lacks_records || is_about_sequence(err))) {
-        log_info("%s; reading the outputs back", err->text);
+        log_info("%s; replacing the producer", err->text);
     } else {
         log_warning("%s; the outcome of what is on its way is unknown: replacing the producer and "
                     "reading %s",

@@ -163,7 +163,7 @@ static bool inherit_or_wait(struct output_scan *scan, int64_t began_ms, struct e
                  " ms for late requests (recovery.settle.ms)",
                  recovery->active->plan.number, why, wait_ms);
     }
-    recovery->active->unwaited_ms = waits ? 0 : clock_monotonic_ms();
+    recovery->active->inherited_ms = why == NULL ? clock_monotonic_ms() : 0;
     return (!waits || wait_and_read(scan, began_ms, wait_ms, err)) &&
            output_scan_check_compaction(scan, err) &&
            (why == NULL || inherited_id_store(recovery->topics, PRODUCER_ID_NONE, err));
@@ -342,7 +342,9 @@ static bool replace_and_read_back(struct recovery *recovery, struct err *err)
     if (!failpoint("replace-after-purge", err)) {
         return false;
     }
-    is_known = producer_is_drained(recovery->delivery->producer);
+    /* An inherited id goes only after the settle wait (R14, the new id). */
+    is_known = producer_is_drained(recovery->delivery->producer) &&
+               (active->inherited_ms == 0 || inherited_id_is_safe(recovery->topics));
     delivery_producer_end(recovery->delivery, false);
     active_batch_move(active, MOVE_DESTROY);
     if (!failpoint("replace-after-destroy", err) ||
@@ -378,17 +380,18 @@ bool recovery_await_late(struct recovery *recovery, struct err *err)
     struct output_scan scan;
     bool ok;
 
-    if (active->unwaited_ms == 0) {
+    if (active->inherited_ms == 0) {
         return true;
     }
     active_batch_move(active, MOVE_DOUBT);
     output_scan_init(&scan, recovery, SCAN_BATCH);
     ok = late_writes_look(recovery, false, err) && output_scan_choose(&scan, true, err) &&
-         wait_and_read(&scan, active->unwaited_ms, settle_ms(recovery, true), err) &&
-         output_scan_check_compaction(&scan, err);
+         wait_and_read(&scan, active->inherited_ms, settle_ms(recovery, true), err) &&
+         output_scan_check_compaction(&scan, err) &&
+         inherited_id_before_omission(recovery->topics, err);
     if (ok) {
         after_look(&scan, true);
-        active->unwaited_ms = 0;
+        active->inherited_ms = 0;
         ok = note_found(recovery, &scan, err);
     }
     output_scan_deinit(&scan);

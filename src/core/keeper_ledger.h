@@ -20,7 +20,7 @@ int64_t recovery_settle_ms(const struct config *config, bool is_replicated, stru
 MUST_CHECK bool recovery_look(struct recovery *recovery, struct err *err);
 
 /* Phase READ_BACK: some records of the batch won't be sent again. Nothing competes with a late
- * request that has them. So this waits and reads, if the recovery hasn't (R14, the new id). */
+ * request that has them. So this waits and reads, if the id was inherited (R14, the new id). */
 MUST_CHECK bool recovery_await_late(struct recovery *recovery, struct err *err);
 
 /* Transactional, and the group carries no mark: asks the outputs, read_committed (O3, the look at

@@ -31,7 +31,6 @@ static void outputs_set_watched(struct recovery *recovery, bool watched)
         output->watched = watched && output->looked;
         if (!watched) {
             output->place = output->next;
-            output->first = FIRST_NONE;
         }
     }
 }
@@ -101,15 +100,11 @@ bool late_writes_step(struct recovery *recovery, bool now, struct err *err)
 struct firsts_reading {
     const struct runtime *runtime;
     const struct first_ack *firsts;
-    bool *is_read; /* beside them */
+    struct first_found {
+        bool is_there;
+        bool has_rival; /* another incarnation's record stands there, or before it */
+    } * found;          /* beside them */
 };
-
-static bool refuse_first(const char *topic, int32_t partition, struct err *err)
-{
-    return err_set(err, ERR_PRODUCER, RD_KAFKA_RESP_ERR_DUPLICATE_SEQUENCE_NUMBER,
-                   "delivery to '%s'[%d]: the first record isn't where it should be", topic,
-                   (int)partition);
-}
 
 /* A record without our header passes, and late_writes_check_headers stops the job. */
 static bool on_first_found(void *arg, size_t span, const rd_kafka_message_t *message,
@@ -118,51 +113,67 @@ static bool on_first_found(void *arg, size_t span, const rd_kafka_message_t *mes
     const struct firsts_reading *reading = arg;
     struct provenance provenance;
 
-    if (record_headers_provenance(message, &provenance) &&
+    (void)err;
+    reading->found[span].is_there = message->offset == reading->firsts[span].offset;
+    reading->found[span].has_rival |=
+        record_headers_provenance(message, &provenance) &&
         strcmp(provenance.job, reading->runtime->job_hash) == 0 &&
-        strcmp(provenance.incarnation, reading->runtime->incarnation) != 0) {
-        return refuse_first(rd_kafka_topic_name(message->rkt), message->partition, err);
-    }
-    reading->is_read[span] = message->offset == reading->firsts[span].offset;
+        strcmp(provenance.incarnation, reading->runtime->incarnation) != 0;
     return true;
+}
+
+static bool firsts_read(struct recovery *recovery, struct firsts_reading *reading, size_t count,
+                        struct err *err)
+{
+    struct runtime *runtime = recovery->runtime;
+    struct patience patience = loop_patience(&runtime->loop, -1);
+    struct range_span *spans = mem_array(count, sizeof(*spans));
+    bool ok;
+
+    for (size_t i = 0; i < count; i++) {
+        const struct output *output = &recovery->topics->outputs.items[reading->firsts[i].output];
+        const int64_t offset = reading->firsts[i].offset;
+
+        spans[i] = (struct range_span){
+            .topic = output->topic,
+            .partition = output->partition,
+            .from = output->watched && output->next < offset ? output->next : offset,
+            .until = offset + 1,
+        };
+    }
+    ok = (recovery->reader != NULL ||
+          range_reader_new(runtime->config, CLIENT_OUTPUT, &recovery->reader, err)) &&
+         range_reader_read(recovery->reader, spans, count, on_first_found, reading, &patience, err);
+    free(spans);
+    if (recovery->late_writes_until_ms == 0) {
+        late_writes_end(recovery); /* frees the reader */
+    }
+    return ok;
 }
 
 bool late_writes_read_firsts(struct recovery *recovery, const struct first_ack *firsts,
                              size_t count, struct err *err)
 {
-    struct runtime *runtime = recovery->runtime;
-    struct output *outputs = recovery->topics->outputs.items;
-    struct patience patience = loop_patience(&runtime->loop, -1);
-    struct range_span *spans = mem_array(count, sizeof(*spans));
-    struct firsts_reading reading = {runtime, firsts, mem_array(count, sizeof(bool))};
-    bool ok;
+    struct firsts_reading reading = {recovery->runtime, firsts,
+                                     mem_array(count, sizeof(*reading.found))};
+    const bool is_read = firsts_read(recovery, &reading, count, err);
+    bool ok = is_read;
 
-    for (size_t i = 0; i < count; i++) {
-        const struct output *output = &outputs[firsts[i].output];
-
-        spans[i] = (struct range_span){
-            .topic = output->topic,
-            .partition = output->partition,
-            .from = output->next < firsts[i].offset ? output->next : firsts[i].offset,
-            .until = firsts[i].offset + 1,
-        };
-    }
-    ok =
-        (recovery->reader != NULL ||
-         range_reader_new(runtime->config, CLIENT_OUTPUT, &recovery->reader, err)) &&
-        range_reader_read(recovery->reader, spans, count, on_first_found, &reading, &patience, err);
-    if (!ok && err->cause == RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE) {
+    if (!is_read && err->cause == RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE) {
         err->kind =
             ERR_PRODUCER; /* the recovery judges the log (R8, an output that lost records) */
     }
-    for (size_t i = 0; ok && i < count; i++) {
-        if (!reading.is_read[i]) {
-            outputs[firsts[i].output].is_refused = true;
-            ok = refuse_first(spans[i].topic, spans[i].partition, err);
+    for (size_t i = 0; is_read && i < count; i++) {
+        struct output *output = &recovery->topics->outputs.items[firsts[i].output];
+
+        if (!reading.found[i].is_there || reading.found[i].has_rival) {
+            output->is_refused = true;
+            ok = err_set(err, ERR_PRODUCER, RD_KAFKA_RESP_ERR_DUPLICATE_SEQUENCE_NUMBER,
+                         "delivery to '%s'[%d]: another request has arrived before ours",
+                         output->topic, (int)output->partition);
         }
     }
-    free(spans);
-    free(reading.is_read);
+    free(reading.found);
     return ok;
 }
 

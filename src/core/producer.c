@@ -69,9 +69,11 @@ bool producer_new(const struct producer_options *options, struct producer **prod
     producer->outputs = options->outputs;
     producer->is_transactional = options->transactional;
     for (size_t i = 0; i < options->outputs->count; i++) {
-        if (options->outputs->items[i].first == FIRST_SENT) { /* by the last producer, in vain */
-            options->outputs->items[i].first = FIRST_DUE;
-        }
+        struct output *output = &options->outputs->items[i];
+
+        /* The last producer may have sent a first record in vain. Transactions need none. */
+        output->first =
+            output->first == FIRST_NONE || options->transactional ? FIRST_NONE : FIRST_DUE;
     }
     resend_guard_init(&producer->resend_guard, options->config, options->brokers);
     send_window_init(&producer->window,

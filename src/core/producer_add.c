@@ -121,7 +121,7 @@ void producer_set_sequence(struct producer *producer, size_t output)
     /* R13, the duplicate answer. A reading judges the answer to a first record. */
     if (!producer->is_transactional) {
         rd_kafka_sequence_set(producer->topic_of[output]->handle, to->partition, to->sequence,
-                              !to->has_append_time && to->first == FIRST_NONE);
+                              !to->hides_duplicates && to->first == FIRST_NONE);
     }
 }
 

@@ -79,7 +79,6 @@ void producer_prove(struct producer *producer)
         const struct first_ack *first = &producer->firsts[i];
 
         producer->outputs->items[first->output].first = FIRST_NONE;
-        producer->outputs->items[first->output].vain_refusals = 0;
         producer_count_delivered(producer, first->output, first->offset, &first->origin);
         producer_set_sequence(producer, first->output);
     }

@@ -146,7 +146,7 @@ static void note_failure(struct producer *producer, const struct producer_report
      * the ledger has written instead, the reading stops the job. */
     if (report->code == RD_KAFKA_RESP_ERR_DUPLICATE_SEQUENCE_NUMBER && report->offset >= 0 &&
         producer->resend_guard.doubt == RD_KAFKA_RESP_ERR_NO_ERROR) {
-        to->has_append_time = true;
+        to->hides_duplicates = true;
     }
     if (!report->has_not_arrived) {
         producer->unknown++;
@@ -162,6 +162,7 @@ void producer_count_delivered(struct producer *producer, size_t output, int64_t 
 
     if (outputs_delivered(to, offset)) {
         to->sequence = outputs_sequence_after(to->sequence);
+        to->vain_refusals = 0;
         delivered_add(producer->delivered, origin->range, output, origin->offset, origin->index);
         return;
     }

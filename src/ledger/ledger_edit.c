@@ -203,7 +203,9 @@ bool ledger_forget_range(struct ledger *ledger, const char *topic, int32_t parti
                       "DELETE FROM oncesink_batch_range WHERE topic = ? AND partition = ? "
                       "AND batch IN (SELECT batch FROM oncesink_batch WHERE state <> 'settled')",
                       topic, partition) &&
-           ledger_count_planned(ledger, err);
+           ledger_count_planned(ledger, err) &&
+           /* No recovery will count the range's records, nor find their sequence numbers. */
+           ledger_producer_id_put(ledger, PRODUCER_ID_NONE, err);
 }
 
 /* ---- where an input began ---- */

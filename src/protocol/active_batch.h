@@ -63,9 +63,9 @@ struct active_batch {
     int64_t found_delivered;    /* records that recovery found delivered */
     int64_t producers_replaced; /* in a row, since more was found delivered than before */
 
-    /* CLOCK_MONOTONIC: an idempotent batch was read back at this time without the settle wait. So a
-     * dead producer's request may still be on its way (R11, the inherited id). 0 = not so. */
-    int64_t unwaited_ms;
+    /* CLOCK_MONOTONIC: when a recovery inherited the id (R11, the inherited id). Only the records
+     * that are sent again keep a dead producer's requests out. 0 = no such request matters. */
+    int64_t inherited_ms;
 
     /* Transactional mode: a batch is committed in slices, one transaction each. What the group's
      * mark said when it was last read; `delivered` counts from there on. */

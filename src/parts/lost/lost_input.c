@@ -53,7 +53,7 @@ bool lost_judge_input(struct reader *reader, struct source_reading *reading,
     found.log_start = first.offset;
     found.log_end = last.offset;
     verdict = verdict_on_input(&found);
-    if (verdict != INPUT_FINE && reader->active->unwaited_ms != 0 &&
+    if (verdict != INPUT_FINE && reader->active->inherited_ms != 0 &&
         !reader->active->plan.is_staged) {
         /* R14, the new id: the job waits for that request, and comes here again. */
         return err_set(err, ERR_PRODUCER, RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE,

@@ -191,7 +191,7 @@ bool stage_refill(struct job *job, struct err *err)
     if (!outbox_read_bytes(job, &lost, err)) {
         return false;
     }
-    if (lost >= 0 && active->unwaited_ms != 0) { /* a late request may still bring them */
+    if (lost >= 0 && active->inherited_ms != 0) { /* a late request may still bring them */
         records_deinit(&active->records);
         if (!recovery_await_late(&job->recovery, err) || !outbox_read_bytes(job, &lost, err)) {
             return false;

@@ -17,11 +17,11 @@ import time
 import pytest
 
 from full import FULL
-from job import Job
+from job import Job, noise
 from late import AFTER, BEFORE, KINDS, LATER, MOMENTS, WRITTEN, DeadLetters, Mirror, Stories, records_of
 from proxy import Api, alter, answer, delay, let_pass
-from recover import copy_of, ends
-from service import Service
+from recover import copy_of, ends, recover
+from service import Service, wait_until
 from wire import Error, acknowledged, blank_producers, produced, refusal
 
 SIZES = {"one": True, "many": False}        # records a request
@@ -96,7 +96,7 @@ def test_an_error_topic_keeps_its_numbers_until_a_later_batch_needs_them(stories
     job.await_true("all is delivered", job.is_settled)
     job.service.stop()
     job.assert_exact()
-    assert "reading the outputs back" not in job.service.log_path.read_text()
+    assert "replacing the producer" not in job.service.log_path.read_text()
 
 
 class TwoTopics(Mirror):
@@ -147,6 +147,66 @@ def test_records_that_a_late_request_brings_arent_missed_in_the_input(stories, k
     assert sum(len(records_of(stories.topics, output)) for output in job.outputs) == 1
 
 
+def put(job, topic, *values, partition=0, **fields):
+    job.topics("produce", records=[{"topic": f"{job.name}-{topic}", "partition": partition,
+                                    "value": base64.b64encode(value.encode()).decode(), **fields} for value in values])
+
+
+def values_of(job):
+    return [base64.b64decode(record["value"]).decode() for record in records_of(job.topics, job.outputs[0])]
+
+
+@pytest.mark.parametrize("kind, times", [("mirror", "CreateTime"), ("mirror", "LogAppendTime"),
+                                         ("positions", "LogAppendTime")])
+def test_a_late_record_that_was_left_out_doesnt_take_the_next_ones_place(stories, kind, times):
+    """The input loses b while its request is on the way. That arrives when its batch is settled."""
+    job = stories.new_job(kind, log_append_time=times == "LogAppendTime", settings={"on.data.loss": "continue"})
+    put(job, "in", "a")
+    job.run_to_end()
+    put(job, "in", "b")
+    job.line.hold()
+    job.service.start(ready=False)
+    job.await_held()
+    job.kill(lambda: LATER)
+    stories.topics("delete_records", before={f"{job.name}-in": {0: 2}})
+    job.service.start()
+    job.service.await_log("batch 2 settled")
+    job.line.release_all()
+    put(job, "in", "c")
+    wait_until(lambda: len(values_of(job)) == 3, timeout_s=30)
+    assert values_of(job) == ["a", "b", "c"], job.service.log_tail()
+
+
+def test_a_job_goes_on_after_forget_has_dropped_delivered_records_of_its_batch(stories):
+    job = stories.new_job("merged", single=True, settings={"producer.compression.type": "none"})
+    for topic in "ab":
+        put(job, topic, *[topic] * 3)
+    job.line.hold(passes=1)
+    job.service.start(ready=False)
+    job.await_held()
+    job.kill(lambda: LATER)
+    delivered, = values_of(job)
+    topic = f"{job.name}-{delivered}"
+    stories.topics("delete_topics", topics=[topic])
+    stories.topics("create_topics", topics={topic: {"partitions": job.job.inputs[topic]}})
+    assert recover("forget", job.service.file, "--input", topic, "--yes").code == 0
+    job.run_to_end()
+    assert values_of(job) == [delivered, *["b" if delivered == "a" else "a"] * 3]
+
+
+def test_an_error_topic_with_log_append_time_costs_one_producer(stories):
+    job = Job(stories.topics, stories.folder, stories.name, inputs={"in": 8}, outputs={"out": 8},
+              configs={"out": {"max.message.bytes": 10_000}}, settings={"on.bad.record": "set-aside"})
+    errors = f"{job.name}-in_error"
+    stories.topics("create_topics", topics={
+        errors: {"partitions": 8, "configs": {"message.timestamp.type": "LogAppendTime"}}})
+    stories.topics("produce", records=[{"topic": f"{job.name}-in", "partition": partition, "value": noise(12_000)}
+                                       for partition in range(8)])
+    assert job.service.run("--until-end") == 0, job.service.log_tail()
+    assert len(records_of(stories.topics, errors)) == 8
+    assert job.service.log().count("replacing the producer") == 1 and "for late requests" not in job.service.log()
+
+
 def input_of(request):
     """The topic that the record in a request comes from, by its header. The request isn't compressed."""
     return re.search(rb"/([\w-]+)/\d+/\d+/0", request.frame)[1].decode()
@@ -159,14 +219,16 @@ def hide(stories, topic):
     return stories.proxy.add(alter(lambda fetched: fetched.replace(topic_id, topic_id[::-1])), api=Api.FETCH, times=None)
 
 
-@pytest.mark.parametrize("times, nth", cases(("CreateTime", "LogAppendTime"), range(2, 11), in_ci=[
-    ("CreateTime", 4), ("LogAppendTime", 4)]))
+@pytest.mark.parametrize("times, nth", cases(("CreateTime", "LogAppendTime", "none"), range(2, 11), in_ci=[
+    ("CreateTime", 4), ("LogAppendTime", 4), ("none", 4)]))
 def test_a_frozen_job_and_a_clone_of_its_ledger_lose_nothing(stories, times, nth):
     """The job freezes with its nth request on the way, and wakes between its clone's first two requests. The clone
     begins with the other input, so two records may have one sequence number. Duplicates are allowed."""
     job = stories.new_job("merged", single=True, log_append_time=times == "LogAppendTime",
                           settings={"producer.compression.type": "none"})
-    job.feed(30)
+    values = {topic: [f"{topic}{number}" for number in range(15)] for topic in "ab"}
+    for topic in "ab":
+        put(job, topic, *values[topic], **({"timestamp": -1} if times == "none" else {}))
     gates = threading.Event(), threading.Event()
     frozen = stories.proxy.add(delay(gate=gates[0]), api=Api.PRODUCE, nth=nth)
     job.service.start("--until-end", ready=False)
@@ -188,10 +250,10 @@ def test_a_frozen_job_and_a_clone_of_its_ledger_lose_nothing(stories, times, nth
         codes.append(clone.wait())
     finally:
         clone.close()
-    result = job.check()
-    print(f"{result['doubled']} duplicates; the job has ended with {codes[0]}, its clone with {codes[1]}")
-    assert result["missing"] == 0 and set(codes) <= {0, 77}, (
-        f"{result}\n{job.service.log_tail()}\nthe clone:\n{clone.log_tail()}")
+    found = values_of(job)
+    print(f"{len(found) - len(set(found))} duplicates; the job has ended with {codes[0]}, its clone with {codes[1]}")
+    assert set(found) == {*values["a"], *values["b"]} and set(codes) <= {0, 77}, (
+        f"{found}\n{job.service.log_tail()}\nthe clone:\n{clone.log_tail()}")
 
 
 def finish_after_a_kill(job, is_late):
