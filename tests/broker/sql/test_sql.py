@@ -63,7 +63,8 @@ def test_a_persons_lock_does_not_hold_up_a_delivery(new_orders):
     job = new_orders(**{"batch.max.bytes": "1MiB"})
     job.feed(COUNT)
     job.service.start(delay_us=300)
-    while job.service.in_doubt() is None:
+    # The first batch stores the producer's id after it is staged.
+    while job.service.one("SELECT producer_id FROM oncesink_ledger")[0] is None:
         time.sleep(0.005)
     person = sqlite3.connect(job.service.ledger, timeout=10, isolation_level=None)
     try:
