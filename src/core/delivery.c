@@ -28,6 +28,7 @@
 enum {
     CHECKPOINT_MS = 5000, /* R6, the place: how often a long batch saves its progress */
     IDLE_STEP_MS = 100,   /* longest wait before the loop turns */
+    PROVE_MS = 100,       /* R12, the first record: how long a busy delivery puts its reading off */
     TURN_RECORDS = 1000,  /* so many are sent before the loop turns */
 };
 
@@ -339,10 +340,10 @@ static bool send_all(struct delivery *delivery, struct err *err)
             !loop_turn(&delivery->runtime->loop, err) || !save_progress(delivery, err)) {
             return false;
         }
+        producer_prove(delivery->producer, turn.moved ? PROVE_MS : 0);
         if (turn.all) {
             delivery->events.all_sent(delivery->events.arg);
         } else if (!slice_full && !turn.moved) {
-            producer_prove(delivery->producer);
             reader_wait(delivery->reader, IDLE_STEP_MS);
         }
         if ((turn.all || slice_full) && !delivery_slice_end(delivery, turn.all, err)) {

@@ -219,7 +219,7 @@ void producer_flush(struct producer *producer, int timeout_ms)
     producer_send_bundles(producer);
     rd_kafka_flush(producer->handle, timeout_ms);
     producer_poll(producer, 0);
-    producer_prove(producer);
+    producer_prove(producer, 0);
 }
 
 /* librdkafka lingers for more records, for a minute if producer.linger.ms says so. A small window

@@ -125,8 +125,9 @@ void producer_poll(struct producer *producer, int timeout_ms);
  * for timeout_ms at most. */
 void producer_flush(struct producer *producer, int timeout_ms);
 
-/* R12, the first record: has the acknowledged ones read, and sends what has waited for them. */
-void producer_prove(struct producer *producer);
+/* R12, the first record: has the acknowledged ones read, and sends what has waited for them.
+ * Does nothing until the oldest one has waited after_ms, so that one reading does for many. */
+void producer_prove(struct producer *producer, int after_ms);
 
 /* After PRODUCER_FULL: waits at most timeout_ms for room, and as long again if none comes. */
 void producer_await_room(struct producer *producer, int timeout_ms);

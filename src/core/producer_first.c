@@ -8,6 +8,7 @@
  * A first record that isn't read breaks the producer. The withheld bundles are never sent then. */
 #include "core/producer_internal.h"
 
+#include "base/clock.h"
 #include "base/mem.h"
 
 #include <stdlib.h>
@@ -17,6 +18,9 @@ void producer_first_note(struct producer *producer, const struct first_ack *firs
     if (producer->broken) {
         producer->unknown++;
         return;
+    }
+    if (producer->first_count == 0) {
+        producer->firsts_ms = clock_monotonic_ms();
     }
     producer->firsts = mem_grow(producer->firsts, producer->first_count + 1, sizeof(*first));
     producer->firsts[producer->first_count++] = *first;
@@ -65,9 +69,10 @@ void producer_first_give_up(struct producer *producer)
     producer->withheld_count = 0;
 }
 
-void producer_prove(struct producer *producer)
+void producer_prove(struct producer *producer, int after_ms)
 {
-    if (producer->first_count == 0 || producer->broken) {
+    if (producer->first_count == 0 || producer->broken ||
+        clock_monotonic_ms() - producer->firsts_ms < after_ms) {
         return;
     }
     if (!producer->owner.read_firsts(producer->owner.arg, producer->firsts, producer->first_count,

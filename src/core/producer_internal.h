@@ -49,6 +49,7 @@ struct producer {
     size_t firsts_open;       /* outputs in the state FIRST_SENT */
     struct first_ack *firsts; /* acknowledged, and not read yet */
     size_t first_count;
+    int64_t firsts_ms;        /* CLOCK_MONOTONIC: when the oldest of them was acknowledged */
     struct bundle **withheld; /* in the order of their records; they count as in flight */
     size_t withheld_count;
 };

@@ -271,8 +271,7 @@ def test_what_a_dead_process_writes_late_doubles_one_record_at_most(new_job, top
     job.service.start(delay_us=1_500_000)   # before each record: before the first one of all
     job.service.await_log("recovery of batch")
     topics("produce", records=records)
-    job.await_relayed(first + late + 1)
-    time.sleep(0.5)
+    job.service.await_log("recovery of batch(?s:.*)recovery of batch")
     job.service.kill()
     assert job.check()["doubled"] == 1
     told = len(events(job, "double"))

@@ -117,7 +117,7 @@ IDEMPOTENT = {
     "ProduceResponse": (Api.PRODUCE, {
         "TOPIC_AUTHORIZATION_FAILED": plain(ACL),
         "INVALID_PRODUCER_EPOCH": plain(REPLACES),
-        "UNKNOWN_PRODUCER_ID": plain(GOES_ON),
+        "UNKNOWN_PRODUCER_ID": plain(REPLACES),
     }),
     "FetchResponse": (Api.FETCH, {
         "OFFSET_OUT_OF_RANGE": plain(GOES_ON, (GOES_ON, Stops("Offset out of range"))),   # twice: it was cut
@@ -415,8 +415,10 @@ def go_through(case, open_play):
     try:
         for executed in case.row.executed:
             how = ", executed" if executed else ""
-            answer_with(1, case.row.one, how, executed=executed)
-            answer_with(SEVERAL, case.row.more, how, executed=executed)
+            # R13, the duplicate answer: the retry of a written request ends an idempotent producer.
+            is_duplicate = executed and (case.mode, case.api) == ("idempotent", Api.PRODUCE)
+            answer_with(1, REPLACES if is_duplicate else case.row.one, how, executed=executed)
+            answer_with(SEVERAL, REPLACES if is_duplicate else case.row.more, how, executed=executed)
         if case.api in READ_BACK:
             answer_with(SEVERAL, case.row.more, " after a death", executed=False, after_death=True)
         assert play.executed or case.row.executed == (False,), "the broker has refused, too"

@@ -19,6 +19,7 @@ MEMORY_S = 600      # of this broker, for producers
 DAY_S = 86400
 FORGET_S = 0.5      # by then it has looked whom to forget
 REPLACED = "replacing the producer"
+NOT_RETRIED = "may not recognise records with such old timestamps"
 ATTEMPTS_MAX = 5    # of a test that must meet a moment
 
 
@@ -123,7 +124,7 @@ def test_the_timestamp_that_sql_gives_counts(new_copy, proxied, tmp_path, timest
     job.service.start()
     await_settled(job, COUNT)
     assert rule.hits and sum(job.output_ends().values()) == COUNT
-    assert (REPLACED in job.service.log()) == is_old
+    assert (NOT_RETRIED in job.service.log()) == is_old
 
 
 def test_young_records_are_sent_again_also_after_old_ones(new_copy, proxied):
@@ -134,7 +135,7 @@ def test_young_records_are_sent_again_also_after_old_ones(new_copy, proxied):
     rule = fail_once(proxied[1], cut_after())
     feed(job, 0, first=COUNT)
     assert_once(job, 2 * COUNT)
-    assert rule.hits and REPLACED not in job.service.log()
+    assert rule.hits and NOT_RETRIED not in job.service.log()
     assert "MSGSET" not in job.service.log()
 
 
