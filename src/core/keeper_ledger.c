@@ -129,7 +129,7 @@ static bool wait_and_read(struct output_scan *scan, int64_t began_ms, int64_t wa
         }
         if (over || scan->found != found) {
             log_debug("recovery: %" PRId64 " records found%s", scan->found,
-                      over ? ", the settle wait is over" : "");
+                      over && wait_ms > 0 ? ", the settle wait is over" : "");
         }
         if (over && scan->found == found && scan->hidden < 0) {
             return true;

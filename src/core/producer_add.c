@@ -169,6 +169,9 @@ enum producer_answer producer_add(struct producer *producer, struct output_recor
     enum producer_answer answer;
     uint64_t cost;
 
+    if (to->first == FIRST_ADDED) {
+        producer_send_bundles(producer); /* so that the first record stays alone in its bundle */
+    }
     if (producer->broken) {
         *err = producer->trouble;
         return PRODUCER_BROKEN;
@@ -206,8 +209,7 @@ enum producer_answer producer_add(struct producer *producer, struct output_recor
         producer->lap_bytes += cost;
         send_window_add(&producer->window, cost);
         if (to->first == FIRST_DUE) {
-            producer_send_bundles(producer); /* it is alone in its bundle */
-            to->first = FIRST_SENT;
+            to->first = producer->bundles != NULL ? FIRST_ADDED : FIRST_SENT;
             producer->firsts_open++;
         }
         return PRODUCER_TAKEN;

@@ -2,8 +2,9 @@
  * record with the same sequence number. So each partition's first record travels alone, and counts
  * only when a reading has shown it. All partitions do that side by side.
  *
- *     FIRST_DUE ─ added ─► FIRST_SENT ─ acknowledged ─► among `firsts` ─ read ─► FIRST_NONE
- *                              └─── the partition's later bundles are withheld ───┘
+ *     FIRST_DUE ─► FIRST_ADDED ─► FIRST_SENT ─► acknowledged: in `firsts` ─ read ─► FIRST_NONE
+ *                  alone in an        └──── the partition's later bundles are withheld ────┘
+ *                  open bundle
  *
  * A first record that isn't read breaks the producer. The withheld bundles are never sent then. */
 #include "core/producer_internal.h"
@@ -26,17 +27,16 @@ void producer_first_note(struct producer *producer, const struct first_ack *firs
     producer->firsts[producer->first_count++] = *first;
 }
 
-static bool bundle_must_wait(const struct producer *producer, const struct bundle *bundle)
-{
-    const struct producer_topic *topic = rd_kafka_topic_opaque(bundle->topic);
-
-    return !producer->broken &&
-           producer->outputs->items[topic->outputs[bundle->partition]].first == FIRST_SENT;
-}
-
 bool producer_first_withholds(struct producer *producer, struct bundle *bundle)
 {
-    if (!bundle_must_wait(producer, bundle)) {
+    const struct producer_topic *topic = rd_kafka_topic_opaque(bundle->topic);
+    struct output *to = &producer->outputs->items[topic->outputs[bundle->partition]];
+
+    if (to->first == FIRST_ADDED) {
+        to->first = FIRST_SENT;
+        return false;
+    }
+    if (to->first != FIRST_SENT || producer->broken) {
         return false;
     }
     producer->withheld =

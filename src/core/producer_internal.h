@@ -46,7 +46,7 @@ struct producer {
     struct resend_guard resend_guard;
 
     /* R12, the first record */
-    size_t firsts_open;       /* outputs in the state FIRST_SENT */
+    size_t firsts_open;       /* added, and not counted yet */
     struct first_ack *firsts; /* acknowledged, and not read yet */
     size_t first_count;
     int64_t firsts_ms;        /* CLOCK_MONOTONIC: when the oldest of them was acknowledged */

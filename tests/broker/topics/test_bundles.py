@@ -25,7 +25,7 @@ def run_job(request, proxied, peer, tmp_path, name):
     kafka, proxy = proxied
     is_copy = request.param == "copy"
 
-    def run(mode, act, **settings):
+    def run(mode, act, may_replace=False, **settings):
         topics = peer.at(kafka.bootstrap)
         settings |= {"bootstrap.servers": kafka.proxied_bootstrap, "batch.max.records": COUNT // 4}
         job = (Job(topics, tmp_path, name, settings=MODES[mode] | settings) if is_copy
@@ -43,7 +43,7 @@ def run_job(request, proxied, peer, tmp_path, name):
             job.feed(COUNT, **{"style": "mixed"} if is_copy else {})
             assert job.service.run("--until-end") == 0, job.service.log_tail()
             (job.assert_exactly_once if is_copy else job.assert_complete)(COUNT)
-            assert job.service.one("SELECT count(*) FROM oncesink_event WHERE kind = 'producer'")[0] == 0
+            assert may_replace or job.service.one("SELECT count(*) FROM oncesink_event WHERE kind = 'producer'")[0] == 0
         finally:
             job.service.close()
         assert len(rule.hits) == 3
@@ -51,21 +51,23 @@ def run_job(request, proxied, peer, tmp_path, name):
     return run
 
 
-def assert_gapless(partitions):
-    """Each request is the one before again, or follows it."""
+def assert_gapless(partitions, may_replace=False):
+    """Each request is the one before again, or follows it. A new producer may send its first record alone."""
     for requests in partitions:
         assert requests[0][0] == 0
         for before, after in itertools.pairwise(requests):
-            assert after == before or after[0] == sum(before), requests
+            assert after == before or after[0] == sum(before) or may_replace and after == (before[0], 1), requests
     assert sum(sum(requests[-1]) for requests in partitions) == COUNT
 
 
 # A transactional producer is replaced after a request without an answer (T2).
 @pytest.mark.parametrize(("mode", "way"), [*(("idempotent", way) for way in WAYS), ("transactional", "refused")])
 def test_a_request_that_is_sent_again_has_the_same_sequence_numbers(run_job, mode, way):
-    partitions = run_job(mode, WAYS[way](), **{"producer.batch.size": 100_000})
-    assert_gapless(partitions)
-    assert sum(len(requests) - len(set(requests)) for requests in partitions) >= 3
+    """A cut connection may have carried a request that was written. Its retry ends the producer (R13)."""
+    is_cut = way != "refused"
+    partitions = run_job(mode, WAYS[way](), may_replace=is_cut, **{"producer.batch.size": 100_000})
+    assert_gapless(partitions, may_replace=is_cut)
+    assert sum(len(requests) - len(set(requests)) for requests in partitions) >= (1 if is_cut else 3)
 
 
 @pytest.mark.parametrize("mode", MODES)
