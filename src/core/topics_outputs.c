@@ -79,18 +79,19 @@ bool topics_outputs_arrange(struct topics *topics, const struct definition *defi
 bool topics_outputs_add(struct topics *topics, const char *topic, int32_t partition,
                         size_t *index_out, struct err *err)
 {
-    const bool is_new = outputs_find(&topics->outputs, topic, partition) < 0;
-    struct ledger_outputs rows = {0};
+    const size_t known = topics->outputs.count;
+    struct ledger_outputs rows;
     int64_t row;
 
-    if (is_new && !ledger_outputs_load(topics->runtime->ledger, &rows, err)) {
+    *index_out = outputs_add(&topics->outputs, topic, partition);
+    if (*index_out < known) {
+        return true;
+    }
+    if (!ledger_outputs_load(topics->runtime->ledger, &rows, err)) {
         return false;
     }
-    *index_out = outputs_add(&topics->outputs, topic, partition);
     row = ledger_outputs_find(&rows, topic, partition);
-    if (row >= 0) {
-        topics->outputs.items[*index_out].sequence = rows.items[row].sequence;
-    }
+    topics->outputs.items[*index_out].sequence = row >= 0 ? rows.items[row].sequence : 0;
     ledger_outputs_deinit(&rows);
     return true;
 }
