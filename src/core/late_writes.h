@@ -1,6 +1,6 @@
-/* Requests of a dead process or producer that a broker takes after the recovery, as it has
- * forgotten their id or we have a new one (R5, late writes). They can only be noticed, not
- * prevented. Main thread.
+/* R5, late writes. A broker may take a dead producer's request after the recovery. That happens if
+ * the broker has forgotten the producer's id, or the job has a new id. The job can notice such a
+ * request, but not prevent it. Main thread.
  *
  * For some minutes after a start or a recovery, what stands in the outputs besides our own records
  * is read. A record of ours that a dead producer wrote there is there twice, and becomes an event.
