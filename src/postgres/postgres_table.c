@@ -360,7 +360,9 @@ bool postgres_table_check(const struct table_def *def, const struct rows_table *
     if (rows_have_op_column(rows) && !rows->never_deletes &&
         (key == NULL || key_columns < key->count)) {
         return err_set(err, ERR_SETTINGS, 0,
-                       "INSERT INTO db.%s has " ROWS_DELETES ", but no row could be found: %s",
+                       "INSERT INTO db.%s has " ROWS_DELETES
+                       ", but no row could be found: %s. If the statement never deletes, leave "
+                       "that column out",
                        rows->name,
                        key == NULL ? "give the table a primary key"
                                    : "name all columns of the table's primary key in its list");

@@ -101,7 +101,7 @@ struct rows_table {
     bool is_retry;         /* their records may be older than those that the table has got since */
     bool is_one_partition; /* … of the one that fills the table */
     bool spares_marked;    /* of a retry, as in struct version_guard */
-    bool never_deletes;    /* of a shape: by output.table.deletes, or SQL's ROWS_DELETES is 0 */
+    bool never_deletes;    /* of a shape: by output.table.deletes */
     struct buffer lines;
     size_t count;
 

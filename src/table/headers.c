@@ -22,7 +22,7 @@ bool headers_check_table(const struct table_def *def, const struct table_setting
     if (!headers_need_column(def, settings)) {
         return true;
     }
-    if (ddl_add_part(&ddl, def, def->dialect, FROM_HEADERS) == NULL) {
+    if (!ddl_add_part(&ddl, def, def->dialect, FROM_HEADERS)) {
         ok = err_set(err, ERR_SETTINGS, 0,
                      "output.table.headers = store: the table %s can't get the column "
                      "kafka_headers. Fill another table",

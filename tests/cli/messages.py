@@ -24,8 +24,8 @@ UNLISTED = {
         "everything is settled", "is unsettled", "no goodbye",
     ],
     "asks nothing: tells what holds from now on": [
-        "takes effect at the next start", "staged with another mapping", "is another schema than",
-        "values are shown unconverted", "nobody read the log", "the service manager",
+        "takes effect at the next start", "staged with another mapping",
+        "nobody read the log", "the service manager",
     ],
     "has its whole fix: the setting to change": [
         "has no effect", "should be below", "is in an address", "gets no new dead letters",

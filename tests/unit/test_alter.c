@@ -229,18 +229,18 @@ static bool differs_from(const char *text)
     return differs;
 }
 
-#define OF_0_4(columns)                                                                            \
-    "{'name' : 't', 'database' : true, 'columns' : [{'name' : 'id', 'type' : 'integer', "          \
-    "'default' : null}" columns "], 'keys' : []}"
+#define RESTORED(columns)                                                                          \
+    "{'name': 't', 'database': true, 'id': 99, 'columns': [{'name': 'id', 'type': "                \
+    "'integer'}" columns "], 'keys': []}"
 
-static void an_upgrade_from_0_4_is_no_change_of_the_table(void **state)
+static void a_restore_is_no_change_of_the_table(void **state)
 {
     (void)state;
     table_with("text", "");
-    assert_false(differs_from(OF_0_4(", {'name' : 'v', 'type' : 'text'}")));
-    assert_true(differs_from(OF_0_4(", {'name' : 'v', 'type' : 'date'}")));
-    assert_true(differs_from(OF_0_4(", {'name' : 'w', 'type' : 'text'}")));
-    assert_true(differs_from(OF_0_4("")));
+    assert_false(differs_from(RESTORED(", {'name': 'v', 'type': 'text'}")));
+    assert_true(differs_from(RESTORED(", {'name': 'v', 'type': 'date'}")));
+    assert_true(differs_from(RESTORED(", {'name': 'w', 'type': 'text'}")));
+    assert_true(differs_from(RESTORED("")));
 }
 
 int main(void)
@@ -256,7 +256,7 @@ int main(void)
         cmocka_unit_test_teardown(an_enum_gets_the_labels_of_a_field_that_is_an_enum, teardown),
         cmocka_unit_test_teardown(with_auto_the_key_must_have_gained_the_field, teardown),
         cmocka_unit_test_teardown(stored_statements_count_only_for_their_definition, teardown),
-        cmocka_unit_test_teardown(an_upgrade_from_0_4_is_no_change_of_the_table, teardown),
+        cmocka_unit_test_teardown(a_restore_is_no_change_of_the_table, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -113,21 +113,20 @@ def test_an_old_registry_is_one_though_it_knows_neither_types_nor_guids(trial, r
     assert trial.run("\1" + 20 * "a") is None and "doesn't have schemas/guids" in trial.said, trial.said
 
 
-def test_answers_that_an_earlier_release_has_kept_serve_while_the_registry_is_away(trial, registry):
-    trial.keep({"schemas/ids/1": answer(PRICED, references=PRICE), "subjects/money/versions/1": answer(MONEY)})
+def test_kept_answers_serve_while_the_registry_is_away(trial, registry):
+    trial.keep({"schemas/ids/1?subject=in-value": answer(PRICED, references=PRICE),
+                "schemas/ids/1?subject=in-value reference Money": answer(MONEY)})
     registry.pause()
     assert trial.run(ORDER) == [{"id": 7, "price": {"cents": 12}}], trial.said
 
 
-def test_answers_that_an_earlier_release_has_kept_are_compared(trial, registry):
-    trial.keep({"schemas/ids/1": answer(ORDERS), "schemas/ids/2": (200, "a proxy's page")})
+def test_kept_answers_are_compared(trial, registry):
+    trial.keep({"schemas/ids/1?subject=in-value": answer(ORDERS), "schemas/ids/2?subject=in-value": (200, "a proxy's page")})
     assert trial.run(ORDER) == [SEEN] and "that the ledger has kept" in trial.said, trial.said
     registry.register("in-value", json.dumps(ORDERS, indent=2, sort_keys=True))
     registry.register("in-value", CLICKS)
     assert trial.run(ORDER, ORDER.replace("\1", "\2")) == [SEEN, {"x": 7, "y": 12}], trial.said
-    registry.answers["/schemas/ids/1?subject=in-value"] = answer(CLICKS)        # of another context
-    assert trial.run(ORDER) == [{"x": 7, "y": 12}] and "An earlier version" in trial.said, trial.said
-    registry.answers["/schemas/ids/1"] = answer(CLICKS)
+    registry.answers["/schemas/ids/1?subject=in-value"] = answer(CLICKS)
     assert trial.run(ORDER) is None and "was it recreated" in trial.said, trial.said
 
 

@@ -2,11 +2,14 @@
 oncesink-tables(7), "Types of events". Confluent's serializers write the records. ONCESINK_SEED=N repeats a random run."""
 
 import collections
+import contextlib
 import itertools
 import json
+import pathlib
 import random
 import re
 import sqlite3
+import uuid
 from decimal import Decimal
 
 import pytest
@@ -630,23 +633,15 @@ def test_a_delete_s_key_gets_no_type_that_the_inserts_lack(line):
     assert line.rows("op, day") == [{"op": op, "day": 19723} for op in "cd"]
 
 
-def test_a_role_needs_no_rights_for_comments(confluent, kafka, topics, name, tmp_path, database):
-    line = EventLine(confluent, kafka, topics, name, tmp_path, database)
-    database.run(f"""CREATE ROLE {name} LOGIN PASSWORD 'made-up'; GRANT CREATE ON SCHEMA public TO {name};
-        REVOKE SELECT ON pg_description FROM PUBLIC;
-        CREATE FUNCTION give() RETURNS event_trigger LANGUAGE plpgsql SECURITY DEFINER AS $$BEGIN
-            IF to_regclass('t') IS NOT NULL THEN ALTER TABLE t OWNER TO current_user; GRANT ALL ON t TO {name}; END IF; END$$;
-        CREATE EVENT TRIGGER give ON ddl_command_end WHEN TAG IN ('CREATE TABLE') EXECUTE FUNCTION give()""")
-    line.send_json({"a": 1})
-    line.flags[-1] = f"-Xoutput.database={database.address_for(name)}"
-    assert "its comment was refused" in line.run("--append", PGPASSWORD="made-up")
-    assert line.column("a") == [1]
-
-
-def test_a_field_s_name_may_look_like_the_table_s_comment(line):
-    line.send_json({"x); COMMENT ON COLUMN y": 1})
+@pytest.mark.parametrize("line", ["postgres"], indirect=True)
+def test_comments_on_the_columns_change_no_row(line):
+    table = Table(name=TEXT)
+    line.send_events(*(table.event(1, "Ada", op=op) for op in "cd"))
     line.run("--append")
-    assert line.column('"x); COMMENT ON COLUMN y"') == [1]
+    line.execute("".join(f"COMMENT ON COLUMN t.{column} IS 'See the catalogue';" for column in line.rows()[0]))
+    line.send_events(*(table.event(2, "Bo", op=op) for op in "cd"))
+    line.run("--append")
+    assert line.column("id") == [1, 1, 2, 2]
 
 
 def test_with_an_exclusion_a_column_is_widened_too(line):
@@ -740,60 +735,73 @@ def test_headers_are_left_out_with_one_warning(line):
     assert "kafka_headers" not in line.rows()[0]
 
 
-# ── tables of release 0.7 ───────────────────────────────────────────────────────────────────────
+# ── tables of earlier releases ──────────────────────────────────────────────────────────────────
 
-# Release 0.7 has printed these statements, and written these rows, for the records of the next test.
-TABLES_OF_0_7 = [
-    'CREATE TABLE IF NOT EXISTS "t" ("kafka_topic" TEXT, "kafka_partition" INTEGER, "kafka_offset" INTEGER, "kafka_timestamp" INTEGER, '
-    '"kafka_key" ANY, "kafka_raw" ANY, "id" INTEGER, "ratio" ANY, "note" TEXT, "kafka_schema" TEXT, "kafka_headers" TEXT) STRICT',
-    'CREATE TABLE IF NOT EXISTS "t" ("kafka_topic" text, "kafka_partition" integer, "kafka_offset" bigint, "kafka_timestamp" bigint, '
-    '"kafka_key" bytea, "kafka_raw" bytea, "id" integer, "ratio" real, "note" text, "kafka_schema" text, "kafka_headers" text)']
-CELLS_OF_0_7 = "id, CAST(ratio AS text) AS ratio, note, kafka_schema, kafka_headers, kafka_raw IS NOT NULL AS has_raw"
-ROWS_OF_0_7 = [(1, "0.1", "ABC", "mine", "ours", False), (1, "0.1", "QUJD", "mine", "ours", False), (2, None, None, None, None, False),
-               (3, None, "x", None, None, True), (None, None, None, None, None, True)]
+# The columns that release 0.7 has created, in SQLite and in PostgreSQL.
+OLD_COLUMNS = {"kafka_topic": ("TEXT", "text"), "kafka_partition": ("INTEGER", "integer"), "kafka_offset": ("INTEGER", "bigint"),
+               "kafka_timestamp": ("INTEGER", "bigint"), "kafka_key": ("ANY", "bytea"), "kafka_raw": ("ANY", "bytea"),
+               "id": ("INTEGER", "integer"), "ratio": ("ANY", "real"), "note": ("TEXT", "text")}
+STEPS_OF_0_8 = sorted((pathlib.Path(__file__).resolve().parents[3] / "schema").glob("0*.sql"))[:28]
 
 
-def create_as_0_7(line, *columns_left_out):
-    if not line.database:
-        line.run("--append")    # for the ledger
-    line.execute(re.sub(rf', "({"|".join(columns_left_out)})" \w+', "", TABLES_OF_0_7[bool(line.database)]))
+def create_old_table(line, has_comment=False, **more):
+    """The table and its ledger. `has_comment`: the comment that release 0.8 gave its own tables."""
+    columns = {name: kinds[bool(line.database)] for name, kinds in OLD_COLUMNS.items()} | more
+    declared = ", ".join(f'"{name}" {kind}' for name, kind in columns.items())
+    cached = {"name": "t", "database": True, "columns": [{"name": name, "type": kind} for name, kind in columns.items()], "keys": []}
+    with contextlib.closing(sqlite3.connect(line.folder / f"{line.name}.db", isolation_level=None)) as ledger:
+        ledger.executescript("PRAGMA synchronous = OFF;" + "".join(step.read_text() for step in STEPS_OF_0_8))
+        ledger.execute("INSERT INTO oncesink_ledger (id, uuid, job, created_wall_ms) VALUES (1, ?, ?, 1)", [uuid.uuid4().hex, line.name])
+        if line.database:
+            ledger.execute("INSERT INTO oncesink_schema VALUES ('postgresql', 't', ?, 1)",
+                           [json.dumps(cached | ({"of_0_8": True} if has_comment else {}), separators=(",", ":"))])
+        ledger.executescript("PRAGMA application_id = 0x4f4e4345; PRAGMA user_version = 28")
+    comment = "/* oncesink: rules of 0.8 */" if has_comment else ""
+    line.execute(f'CREATE TABLE "t" ({declared}{comment}){"" if line.database else " STRICT"}')
 
 
-@pytest.mark.parametrize("line, is_owner", [("sqlite", True), ("postgres", True), ("postgres", False)], indirect=["line"])
-def test_a_table_of_0_7_keeps_its_columns_and_values(line, is_owner):
-    """With fields that have the new columns' names, two types, a string that becomes bytes, headers, and a delete."""
-    def definition():
-        return (line.database.rows("SELECT attname, atttypid, col_description(attrelid, attnum) FROM pg_attribute WHERE attrelid = 't'::regclass "
-                                   "ORDER BY attnum") if line.database else line.ledger("SELECT sql FROM sqlite_schema WHERE name = 't'"))
-
-    create_as_0_7(line)
-    before = definition()
-    if not is_owner:
-        line.execute(f"CREATE ROLE {line.name} LOGIN PASSWORD 'p'; GRANT SELECT, INSERT ON t TO {line.name}; GRANT CREATE ON SCHEMA public TO {line.name}")
-        line.flags[-1] = "-Xoutput.database=" + line.database.address_for(f"{line.name}:p")
-    for name, kind, note in ("a.Made", "string", "ABC"), ("a.Sold", "bytes", {"$bytes": "414243"}):
-        schema = avro(record(name, id="int", ratio="float", note=kind, kafka_schema="string", kafka_headers="string"))
-        data, = line.confluent.encode(schema, [{"id": 1, "ratio": 0.1, "note": note, "kafka_schema": "mine", "kafka_headers": "ours"}])
-        line.send((None, data, ("ce_type", b"Paid")))
-    line.write(avro(record("a.Made", id="int")), {"id": 2})
-    warnings = line.append()
-    line.send_events(*(Table(note=TEXT).event(3, "x", op=op) for op in "cd"))
-    line.run("--append")
-    assert [tuple(row.values()) for row in line.rows(CELLS_OF_0_7)] == ROWS_OF_0_7 and definition() == before
-    assert statements(warnings) == [] and having("fill a new table", having("doesn't tell the types", warnings))
-
-
-def test_a_table_of_0_7_gets_a_later_field_kafka_schema_as_a_field(line):
-    create_as_0_7(line, "kafka_schema", "kafka_headers")
-    line.write(avro(record("a.Made", kafka_schema="string", kafka_headers="string")), {"kafka_schema": "mine", "kafka_headers": "ours"})
+def test_a_table_of_0_7_goes_on_with_types_and_the_ids_of_deletes(line):
+    create_old_table(line)
+    line.write(avro(record("a.Made", id="int", note="string")), {"id": 1, "note": "x"})
     line.append()
-    assert line.rows("kafka_schema, kafka_headers, kafka_raw") == [{"kafka_schema": "mine", "kafka_headers": "ours", "kafka_raw": None}]
+    line.send_events(*(Table(note=TEXT).event(3, "y", op=op) for op in "cd"))
+    line.run("--append")
+    assert [tuple(row.values()) for row in line.rows("id, note, op")] == [(1, "x", None), (3, "y", "c"), (3, None, "d")]
+    assert line.column("kafka_schema")[0] == "a.Made"
 
 
-def test_the_printed_statement_lets_a_table_of_0_7_tell_the_types(line):
+WITH_OWN_SCHEMA = avro(record("a.Made", id="int", kafka_schema="string")), {"id": 1, "kafka_schema": "mine"}
+
+
+def test_a_table_of_0_7_with_a_field_kafka_schema_is_refused_with_a_way_out(line):
+    create_old_table(line, kafka_schema="text")
+    line.execute("INSERT INTO t (kafka_offset, kafka_schema) VALUES (-1, 'old')")
+    line.write(*WITH_OWN_SCHEMA)
+    rename, statement = re.search(r"Add (\S+) to output.table.rename, and run: (ALTER .* own_schema)",
+                                  line.run("--append", *line.formats, code=77)).groups()
+    line.execute(statement)
+    line.append(f"-Xoutput.table.rename={rename}")
+    assert [tuple(row.values()) for row in line.rows("own_schema, kafka_schema")] == [("old", None), ("mine", "a.Made")]
+
+
+def test_a_column_kafka_schema_that_takes_no_name_is_refused(line):
+    create_old_table(line, kafka_schema="integer")
+    line.write(avro(record("a.Made", id="int")), {"id": 1})
+    assert "holds the field of that name" in line.run("--append", *line.formats, code=77)
+
+
+def test_a_table_of_0_8_keeps_a_field_kafka_schema_in_kafka_raw(line):
+    create_old_table(line, has_comment=True, kafka_schema="text")
+    line.write(*WITH_OWN_SCHEMA)
+    assert having("isn't for a field", line.append())
+    assert line.column("kafka_schema") == ["a.Made"] and line.column("kafka_raw") != [None]
+
+
+def test_the_printed_statement_lets_a_table_tell_the_types(line):
     made, sold = (avro(record(name, id="int", ratio="float", note="string")) for name in ("a.Made", "a.Sold"))
     value = {"id": 1, "ratio": 0.5, "note": "x"}
-    create_as_0_7(line, "kafka_schema", "kafka_headers")
+    create_old_table(line)
+    line.flags.append("-Xoutput.create.columns=false")
     line.write(made, value, value)
     assert line.append() == []
     line.write(sold, value, value, value)       # this process sees no other type

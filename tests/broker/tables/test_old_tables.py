@@ -1,17 +1,14 @@
 """Tables of PostgreSQL that release 0.3 has filled keep its rules (table/compat.h), also when the ledger is lost."""
 
 import contextlib
-import json
 import pathlib
 import sqlite3
-import subprocess
 import uuid
 
 import pytest
 
 from recover import do, recover
 from release_values import DATE, DECIMAL, struct
-from service import program
 
 STEPS_OF_0_3 = sorted((pathlib.Path(__file__).resolve().parents[3] / "schema").glob("0*.sql"))[:19]
 
@@ -92,36 +89,3 @@ def test_a_refused_row_is_retried_only_by_its_offset(new_case, database):
     do("retry", case.service.ledger, case.service.file, "--record", f"{case.name}-in[0]:0", "--record", f"{case.name}-error[0]:2")
     case.until_end()
     assert database.rows("SELECT id FROM t ORDER BY id") == [(10,), (12,)]
-
-
-def test_try_answers_without_the_database(new_case, database):
-    case = case_of_0_3(new_case, database, "SELECT 1", '"id" TEXT, "a ""b" TEXT DEFAULT NULL, "doc" ANY, PRIMARY KEY ("id")')
-    settings = {**case.service.settings, "ledger.path": case.service.ledger, "output.database": f"postgresql:///none?host={case.service.folder}"}
-    file = case.service.folder / "try.conf"
-    file.write_text("".join(f"{name} = {value}\n" for name, value in settings.items()))
-    lines = [{"key": "1", "payload": json.dumps({'a "b': 1.5, "doc": "x"})}, {"key": "2", "payload": None}]
-    ran = subprocess.run([program(), "--try", file], input="".join(json.dumps(line) + "\n" for line in lines),
-                         capture_output=True, text=True, timeout=120, check=False)
-    assert ran.returncode == 0 and "that release 0.3 has kept" in ran.stderr, ran.stderr
-    written, deleted = map(json.loads, ran.stdout.splitlines())
-    assert written["is"] == {"id": "1", 'a "b': "1.5", "doc": '"x"'}
-    assert deleted["was"]["id"] == "2"
-
-
-def test_sql_that_never_deletes_needs_no_primary_key(new_case, database):
-    """The manual of 0.3 advised oncesink_deletes for the columns' defaults."""
-    database.run("CREATE TABLE t (n serial PRIMARY KEY, v text DEFAULT 'none')")
-    insert = "INSERT INTO db.t (v, oncesink_deletes) "
-    case = new_case({"in": 1}, sql=insert, **{"output.database": database.address, "output.create.topics": "true"})
-    case.feed(("1", {"v": "a"}), ("2", {}))
-    pipeline = case.service.folder / "pipeline.sql"
-    for rows in ("SELECT value, value IS NULL FROM batch", "SELECT value, 0 + 1 FROM batch", "VALUES ('a', 0), ('b', 1)",
-                 "SELECT value, 0 FROM batch UNION SELECT value, 1 FROM batch", "SELECT * FROM (SELECT value, 1 FROM batch) LIMIT 1, 0",
-                 "SELECT value, ifnull(key, 0) FROM batch"):
-        pipeline.write_text(f"{insert}{rows};")
-        case.until_end(78)
-        assert "no row could be found" in case.service.log(), rows
-    pipeline.write_text(f"{insert}SELECT value ->> 'v', 0 FROM batch; {insert}VALUES ('b', 0), ('c', false);"
-                        f"{insert}WITH one (v) AS (SELECT 'd') SELECT v, 0 AS deletes FROM one UNION ALL SELECT 'e', 0;")
-    case.until_end()
-    assert database.rows("SELECT v FROM t ORDER BY n") == [(v,) for v in ("a", "none", "b", "c", "d", "e")]

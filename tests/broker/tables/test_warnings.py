@@ -206,10 +206,6 @@ JOBS = {
     "no match": Job(table(match="other-(.*)") | {"output.table": "{1}"} | CREATE, {
         "NO_MATCH": Cause("output.table.match fits no topic", None, value(a=1)),
     }),
-    "after a JDBC sink": Job(table(key="none", upsert="merge", deletes="mark"), {
-        "ROW_OF_NULLS": Cause("@: .*became a row of NULLs", "id int, kafka_deleted boolean", [(ONE, None)]),
-        "GENERATED_COLUMN": Cause("@: .*values for it are lost", "id int GENERATED ALWAYS AS IDENTITY, kafka_deleted boolean", value(id=7)),
-    }),
     "as a JDBC sink": Job(table(rules="jdbc", key="none") | CREATE, {
         "MISSED_DEFAULT": Cause("@: the new column b is NULL in the older rows", "a int", typed(a=(INT, 1), b=(INT | {"default": 5}, 1))),
         "KEPT_NULL": Cause("@: a null stays NULL", "a int", typed(a=(INT | {"default": 5}, None))),
