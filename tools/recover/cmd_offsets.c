@@ -9,7 +9,6 @@
 
 #include "base/advice.h"
 #include "ledger/ledger_retry.h"
-#include "recover/consumer_group.h"
 
 #include <inttypes.h>
 
@@ -107,8 +106,8 @@ static bool offsets_compare_with_group(struct survey *survey, struct err *err)
     if (config->start_group == NULL) {
         return true;
     }
-    if (!consumer_group_read(survey->admin[SIDE_INPUTS], config->start_group, &survey->patience,
-                             &list, err)) {
+    if (!group_offsets_read_all(survey->admin[SIDE_INPUTS], config->start_group, &survey->patience,
+                                &list, err)) {
         return !config->start_takeover; /* without the setting, only a warning is lost */
     }
     for (int i = 0; i < list->cnt; i++) {

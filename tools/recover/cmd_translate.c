@@ -11,7 +11,6 @@
 #include "base/advice.h"
 #include "base/mem.h"
 #include "config/config_inputs.h"
-#include "recover/consumer_group.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -311,18 +310,18 @@ static bool describe_pairs(const struct translating *it, bool *same_out, struct 
 static bool commit_offsets(const struct translating *it, struct err *err)
 {
     const struct survey *survey = it->survey;
-    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new((int)it->count);
+    struct group_offset *items = mem_array(it->count, sizeof(*items));
     bool ok;
 
     for (size_t i = 0; i < it->count; i++) {
         const struct translate_partition *pair = &it->pairs[i];
 
-        rd_kafka_topic_partition_list_add(list, pair->copy->topic, pair->copy->partition)->offset =
-            pair->to;
+        items[i] = (struct group_offset){
+            .topic = pair->copy->topic, .partition = pair->copy->partition, .offset = pair->to};
     }
-    ok = consumer_group_commit(survey->admin[SIDE_OUTPUTS], survey->line.group, &survey->patience,
-                               list, err);
-    rd_kafka_topic_partition_list_destroy(list);
+    ok = group_offsets_commit(survey->admin[SIDE_OUTPUTS], survey->line.group, items, it->count, "",
+                              &survey->patience, err);
+    free(items);
     return ok;
 }
 
@@ -337,10 +336,10 @@ static bool translate_offsets(struct translating *it, struct err *err)
     if (!judge_settings(survey, err) || !survey_read_ledger(survey, err) ||
         !survey_ask_skipped(survey, err) || !survey_ask_topics(survey, err) ||
         !judge_members(survey, err) ||
-        !consumer_group_read(survey->admin[SIDE_INPUTS], group, &survey->patience, &it->read,
-                             err) ||
-        !consumer_group_read(survey->admin[SIDE_OUTPUTS], group, &survey->patience, &it->moved,
-                             err) ||
+        !group_offsets_read_all(survey->admin[SIDE_INPUTS], group, &survey->patience, &it->read,
+                                err) ||
+        !group_offsets_read_all(survey->admin[SIDE_OUTPUTS], group, &survey->patience, &it->moved,
+                                err) ||
         !choose_pairs(it, err) || !translate_search(it, err)) {
         return false;
     }

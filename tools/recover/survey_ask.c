@@ -10,7 +10,6 @@
 #include "kafka/record_headers.h"
 #include "kafka/start_group.h"
 #include "ledger/ledger_pages.h"
-#include "recover/consumer_group.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -284,28 +283,24 @@ struct mark_text survey_mark(const struct survey *survey)
 bool survey_write_marks(struct survey *survey, const struct mark_text *mark, struct err *err)
 {
     const struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
-    rd_kafka_topic_partition_list_t *list =
-        rd_kafka_topic_partition_list_new((int)partitions->count);
+    struct group_offset *items = mem_array(partitions->count, sizeof(*items));
     char text[MARK_TEXT_SIZE];
+    size_t count = 0;
     bool ok;
 
     mark_text_format(mark, text);
     for (size_t i = 0; i < partitions->count; i++) {
-        const struct survey_partition *partition = &partitions->items[i];
-        rd_kafka_topic_partition_t *to;
+        const struct survey_partition *input = &partitions->items[i];
 
-        if (partition->to >= 0 && partition->is_there) {
-            to = rd_kafka_topic_partition_list_add(list, partition->topic, partition->partition);
-            to->offset = partition->to;
-            to->metadata = mem_text(text); /* freed with the list */
-            to->metadata_size = strlen(text);
+        if (input->to >= 0 && input->is_there) {
+            items[count++] = (struct group_offset){
+                .topic = input->topic, .partition = input->partition, .offset = input->to};
         }
     }
     /* K2, the sync: the mark may name a start that only this disk knows. */
-    ok = list->cnt == 0 ||
-         ((survey->ledger_topic == NULL || ledger_pages_sync(survey->ledger, err)) &&
-          consumer_group_commit(survey->admin[SIDE_INPUTS], survey->config->group_id,
-                                &survey->patience, list, err));
-    rd_kafka_topic_partition_list_destroy(list);
+    ok = count == 0 || ((survey->ledger_topic == NULL || ledger_pages_sync(survey->ledger, err)) &&
+                        group_offsets_commit(survey->admin[SIDE_INPUTS], survey->config->group_id,
+                                             items, count, text, &survey->patience, err));
+    free(items);
     return ok;
 }

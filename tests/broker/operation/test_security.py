@@ -354,7 +354,7 @@ MISSING_AT_START = {
     "output_write": ("out", ["write"], "Write on", {}),
     "output_write_transactional": ("out", ["write"], "Write on", TRANSACTIONAL),
     "output_unseen": ("out", ["read", "write", "describe_configs"], "'{}-out'", {}),
-    "group": (None, ["read"], "Read on its group", {}),
+    "group": (None, ["read"], "Read on this group", {}),
 }
 
 
