@@ -115,8 +115,9 @@ void answer_print_counts(FILE *out, const struct answer *answer)
 }
 
 void answer_print(const struct answer *answer, const struct command_line *line,
-                  const struct config *config, bool nothing)
+                  const struct config *config)
 {
+    const bool nothing = answer->nothing;
     const char *text = answer->text == NULL ? "" : answer->text;
     const char *next = answer->next == NULL ? "start the service" : answer->next;
     const char *shown = answer->shown == NULL ? "--yes does it" : answer->shown;

@@ -29,6 +29,10 @@ struct answer {
     const char *next;                     /* what to do then; NULL = "start the service" */
     const char *shown; /* what to do if it was only shown; NULL = "--yes does it" */
     char *members;     /* more of them for --json, each behind a comma; owned, NULL = none */
+    bool nothing;      /* there was nothing to do; also beside an error that only says so */
+    bool must_decide;  /* what the command does can lose or double records */
+    bool is_told;      /* the command has printed its answer itself */
+    int code;          /* the exit code of a command that has succeeded */
 };
 
 /* Adds a line, or several; an empty one isn't added. */
@@ -44,9 +48,9 @@ char *answer_sum(const struct answer *answer);
 /* The counts as two members of a JSON object, each behind a comma. */
 void answer_print_counts(FILE *out, const struct answer *answer);
 
-/* Prints it, and whether it was done. `nothing`: there was nothing to do. */
+/* Prints it, and whether it was done. */
 void answer_print(const struct answer *answer, const struct command_line *line,
-                  const struct config *config, bool nothing);
+                  const struct config *config);
 
 /* Frees what it owns; then it is empty. */
 void answer_reset(struct answer *answer);

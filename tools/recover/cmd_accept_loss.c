@@ -342,8 +342,8 @@ bool run_accept_loss(struct survey *survey, struct err *err)
 
     free(losses.items);
     if (ok) {
-        survey->nothing = survey->answer.text == NULL;
-        survey->must_decide = true;
+        survey->answer.nothing = survey->answer.text == NULL;
+        survey->answer.must_decide = true;
     }
     return ok;
 }

@@ -24,6 +24,7 @@ static const struct command_line_usage USAGE = {
            "Exit: 0 all is there; 2 something differs; 75 no broker answers; 77 nothing can be "
            "told; 64, 65, 78 command line, ledger or settings can't be used.",
     .takes = TAKES_BATCHES,
+    .ledger = READS_LEDGER,
 };
 
 /* ---- a record that is missing: each offset of its batch has a bit, 1 = it was found ---- */
@@ -483,7 +484,7 @@ static bool audit_outputs(struct survey *survey, struct err *err)
     bool ok = find_batches(survey, &audit, err) && judge_batches(survey, &audit, &result, err) &&
               judge_database(survey, &result, err) && survey_ask_skipped(survey, err);
 
-    survey->is_told = true;
+    survey->answer.is_told = true;
     if (ok) {
         if (survey->line.json) {
             print_json_result(survey, &audit, &result);
@@ -496,9 +497,10 @@ static bool audit_outputs(struct survey *survey, struct err *err)
             }
         }
         if (result.different > 0) {
-            survey->code = EXIT_NOT_SO;
+            survey->answer.code = EXIT_NOT_SO;
         } else {
-            survey->code = audit.count > 0 && result.there == 0 ? err_exit_code(ERR_DECISION) : 0;
+            survey->answer.code =
+                audit.count > 0 && result.there == 0 ? err_exit_code(ERR_DECISION) : 0;
         }
     }
     free(result.difference);

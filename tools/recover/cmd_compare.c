@@ -14,6 +14,7 @@ int cmd_compare(int argc, char **argv)
                "Works while source and job run.\vFILE is the job's settings. Exit code 2: a table "
                "differs; 3, with --strict: one is unproven; 75: it can't be told now.",
         .takes = TAKES_TABLES,
+        .ledger = USES_NO_LEDGER,
     };
 
     return survey_run(argc, argv, &USAGE, run_compare);

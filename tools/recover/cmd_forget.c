@@ -125,7 +125,7 @@ static bool begin_anew(struct survey *survey, bool keeps_marks, struct err *err)
 /* *is_old_out: the ledger has read the old topic. */
 static bool look_in_ledger(struct survey *survey, bool *is_old_out, struct err *err)
 {
-    if (!survey_open_ledger(survey, err) || !survey_ask_topics(survey, err) ||
+    if (!survey_open_ledger(survey, err) || !survey_ask_topics_for(survey, ON_ANY_CLUSTER, err) ||
         !find_old(survey, err)) {
         return false;
     }
@@ -275,7 +275,6 @@ bool run_forget(struct survey *survey, struct err *err)
     bool in_ledger = false;
     bool same;
 
-    survey->takes_others = true;
     if (has_database && !shared_forget(survey, &in_database, err)) {
         return false;
     }
@@ -317,8 +316,8 @@ bool run_forget(struct survey *survey, struct err *err)
     if (in_ledger && survey->line.yes && !begin_anew(survey, has_database || has_begun, err)) {
         return false;
     }
-    survey->nothing = same;
-    survey->must_decide = true;
+    survey->answer.nothing = same;
+    survey->answer.must_decide = true;
     return true;
 }
 

@@ -116,17 +116,16 @@ static bool run_step(struct mending *it, const struct mend_step *step, bool yes,
     bool ok;
 
     answer_reset(&survey->answer);
-    survey->nothing = survey->must_decide = survey->takes_others = false;
     survey->line.yes = yes;
     ok = step->run(survey, err);
     survey->line.yes = it->yes;
-    if (ok && !survey->nothing) {
+    if (ok && !survey->answer.nothing) {
         char *sum = answer_sum(&survey->answer);
 
         answer_add(&survey->answer, "%s", sum);
         free(sum);
     }
-    *refused_out = !ok && err->kind == ERR_DECISION && !survey->nothing;
+    *refused_out = !ok && err->kind == ERR_DECISION && !survey->answer.nothing;
     if (*refused_out) {
         answer_add(&survey->answer, "%s", err->text);
         add_finding(it, "to decide", survey->answer.text, NULL);
@@ -142,20 +141,20 @@ static bool try_step(struct mending *it, const struct mend_step *step, struct er
     if (!run_step(it, step, false, &refused, err)) {
         return false;
     }
-    if (refused || survey->nothing) {
+    if (refused || survey->answer.nothing) {
         return true;
     }
     if (step == &REPLAY && survey->partitions[SIDE_OUTPUTS].count == 0) {
         step = &ACCEPT_LOSS; /* only inputs have lost records */
     }
     /* reconcile tells neither that rows are missing, nor that this may be the wrong database. */
-    if (step == &RECONCILE && survey->database.verdict == ROWS_BEHIND && survey->must_decide &&
-        !survey_check_database(survey, err)) {
+    if (step == &RECONCILE && survey->database.verdict == ROWS_BEHIND &&
+        survey->answer.must_decide && !survey_check_database(survey, err)) {
         char *text = mem_print("%s\nwith reconcile, %s", err->text, survey->answer.text);
 
         add_finding(it, "to decide", text, step);
         free(text);
-    } else if (survey->must_decide) {
+    } else if (survey->answer.must_decide) {
         add_finding(it, "to decide", survey->answer.text, step);
     } else if (!it->yes) {
         add_finding(it, "would do", survey->answer.text, NULL);
@@ -174,31 +173,40 @@ static bool try_step(struct mending *it, const struct mend_step *step, struct er
 
 /* ---- the ledger's file ---- */
 
-/* There is no ledger, or one that can't be used any more. */
-static bool rebuild_file(struct survey *survey, struct err *err)
+static void advise_backup(struct survey *survey)
 {
-    const char *path = config_ledger_name(survey->config);
-    char *what =
-        survey->replaces_file ? ledger_file_advise_away(path) : command_line_absolute(path);
-
-    if (survey->replaces_file && survey->line.yes) {
-        answer_add(&survey->answer, "The ledger is damaged, and goes into a folder beside it");
-    } else {
-        answer_add(&survey->answer,
-                   survey->replaces_file ? "The ledger is damaged. To move it away: %s"
-                                         : "There is no ledger %s",
-                   what);
-    }
-    free(what);
-    if (survey->replaces_file && survey->config->ledger_topic != NULL && !survey->line.yes) {
-        answer_add(&survey->answer, "A start would restore it. So first set ledger.topic to a "
-                                    "topic that isn't there yet");
-    }
     if (!survey->stages_batches && !survey->line.yes) {
         answer_add(&survey->answer, "A backup in its place would keep the history, too: to use "
                                     "one, put it there, and call this again");
     }
-    return run_rebuild(survey, err);
+}
+
+static bool rebuild_lost(struct survey *survey, struct err *err)
+{
+    char *path = command_line_absolute(config_ledger_name(survey->config));
+
+    answer_add(&survey->answer, "There is no ledger %s", path);
+    free(path);
+    advise_backup(survey);
+    return run_rebuild(survey, false, err);
+}
+
+static bool rebuild_damaged(struct survey *survey, struct err *err)
+{
+    if (survey->line.yes) {
+        answer_add(&survey->answer, "The ledger is damaged, and goes into a folder beside it");
+    } else {
+        char *away = ledger_file_advise_away(config_ledger_name(survey->config));
+
+        answer_add(&survey->answer, "The ledger is damaged. To move it away: %s", away);
+        free(away);
+    }
+    if (survey->config->ledger_topic != NULL && !survey->line.yes) {
+        answer_add(&survey->answer, "A start would restore it. So first set ledger.topic to a "
+                                    "topic that isn't there yet");
+    }
+    advise_backup(survey);
+    return run_rebuild(survey, true, err);
 }
 
 static bool rebuild_unused(struct survey *survey, struct err *err)
@@ -206,23 +214,20 @@ static bool rebuild_unused(struct survey *survey, struct err *err)
     answer_add(
         &survey->answer,
         "The job has run with another ledger. This one is empty, and goes into a folder beside it");
-    return run_rebuild(survey, err);
+    return run_rebuild(survey, true, err);
 }
 
 /* Opens the ledger, or makes it anew. If there is none, survey->ledger stays NULL. */
 static bool mend_file(struct mending *it, struct err *err)
 {
-    static const struct mend_step REBUILD = {rebuild_file,
-                                             {{"to recreate the ledger", "rebuild", ""}}};
-    static const struct mend_step REPLACE = {rebuild_unused,
-                                             {{"to recreate the ledger", "rebuild", ""}}};
+    struct mend_step step = {rebuild_lost, {{"to recreate the ledger", "rebuild", ""}}};
     struct survey *survey = it->survey;
     int64_t faults = 0;
     bool is_left_over = false;
     bool is_sound;
 
     if (access(survey->config->ledger_path, F_OK) != 0 && errno == ENOENT) {
-        return survey->config->group_share || try_step(it, &REBUILD, err);
+        return survey->config->group_share || try_step(it, &step, err);
     }
     is_sound = survey_open_ledger(survey, err) &&
                ledger_verify(survey->ledger, NULL, NULL, &faults, err) && faults == 0;
@@ -236,8 +241,8 @@ static bool mend_file(struct mending *it, struct err *err)
         return true;
     }
     survey_close_ledger(survey);
-    survey->replaces_file = true;
-    return try_step(it, is_sound ? &REPLACE : &REBUILD, err);
+    step.run = is_sound ? rebuild_unused : rebuild_damaged;
+    return try_step(it, &step, err);
 }
 
 /* ---- all of it ---- */
@@ -364,7 +369,7 @@ static bool run_mend(struct survey *survey, struct err *err)
     if (it.findings == NULL) {
         return err_set(err, ERR_FAILED, errno, "no memory for an answer");
     }
-    survey->is_quiet = true;
+    survey->line.is_step = true;
     survey->line.to_cut = true;
     survey->line.to_last_copied = survey->config->group_share;
     ok = mend_job(&it, err);
@@ -376,10 +381,9 @@ static bool run_mend(struct survey *survey, struct err *err)
         mem_print(",\"left\":%zu,\"findings\":[%s]", count_left(&it), findings);
     survey->answer.shown = it.offered > 0 ? NULL : "decide, then call this again";
     survey->answer.next = count_left(&it) > 0 ? "decide the rest, then call this again" : NULL;
-    survey->nothing = it.found == 0;
-    survey->is_told = false;
+    survey->answer.nothing = it.found == 0;
     survey->line.yes = it.mended > 0;
-    survey->code = count_left(&it) > 0 ? err_exit_code(ERR_DECISION) : 0;
+    survey->answer.code = count_left(&it) > 0 ? err_exit_code(ERR_DECISION) : 0;
     free(findings);
     return ok;
 }

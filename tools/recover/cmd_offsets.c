@@ -173,7 +173,7 @@ static bool run_offsets(struct survey *survey, struct err *err)
                i == 0 ? "" : ",", input->topic, (int)input->partition, input->to);
     }
     printf("\n]}\n");
-    survey->is_told = true;
+    survey->answer.is_told = true;
     return true;
 }
 
@@ -183,6 +183,7 @@ int cmd_offsets(int argc, char **argv)
         .doc = "Prints the offsets that output.database has committed, so that a connector can go "
                "on there. Changes nothing.\vFILE is the job's settings. The job must be stopped.",
         .takes = TAKES_CONNECT,
+        .ledger = READS_LEDGER,
     };
 
     return survey_run(argc, argv, &USAGE, run_offsets);

@@ -111,11 +111,11 @@ static bool watch_run(struct compare *compare, struct err *err)
     bool ok = is_judged && (!compare->survey->line.yes || diff_repair(compare->diff, err));
 
     if (is_judged) {
-        compare->survey->code = compare_report(compare);
+        compare->survey->answer.code = compare_report(compare);
     }
     watch_schedule(compare, !ok);
     if (!ok) {
-        compare->survey->code = err_exit_code(err->kind);
+        compare->survey->answer.code = err_exit_code(err->kind);
     }
     return ok;
 }
@@ -154,9 +154,9 @@ static bool watch(struct compare *compare, struct err *err)
         }
         /* The metrics also tell that a server is away or back, and that a table has gone. */
         if ((is_due || is_listed != was_listed || compare->diff->count != count_before) &&
-            !compare_write_metrics(compare,
-                                   is_listed ? compare->survey->code : err_exit_code(err->kind),
-                                   &unwritten)) {
+            !compare_write_metrics(
+                compare, is_listed ? compare->survey->answer.code : err_exit_code(err->kind),
+                &unwritten)) {
             (void)command_line_failed(&unwritten);
         }
         was_listed = is_listed;
@@ -184,6 +184,7 @@ int cmd_repair(int argc, char **argv)
                "With MySQL "
                "or MariaDB, the job must be stopped.\vFILE is the job's settings.",
         .takes = TAKES_TABLES | TAKES_REPAIR | TAKES_YES,
+        .ledger = USES_NO_LEDGER,
     };
 
     return survey_run(argc, argv, &USAGE, run_repair);

@@ -453,7 +453,7 @@ static bool check_sendable(struct replay *replay, struct err *err)
     if (!survey->line.yes) {
         answer_add(&survey->answer, "%s", replay->unsendable.text);
         survey->answer.shown = "it needs --accept-loss";
-        answer_print(&survey->answer, &survey->line, survey->config, false);
+        answer_print(&survey->answer, &survey->line, survey->config);
     }
     return err_set(err, ERR_DECISION, 0,
                    "not all can be sent again. To send the rest: %s; that leaves out:\n%s",
@@ -487,7 +487,7 @@ static bool replay_losses(struct replay *replay, struct replay_sender **sender_o
         return false;
     }
     if (survey->partitions[SIDE_OUTPUTS].count == 0) {
-        survey->nothing = true;
+        survey->answer.nothing = true;
         return true;
     }
     if (!check_job(survey, err) || !survey_define(survey, &replay->definition, err) ||

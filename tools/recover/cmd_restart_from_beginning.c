@@ -53,7 +53,6 @@ static bool open_ledger(struct restarting *it, struct err *err)
     struct survey *survey = it->survey;
     const struct config *config = survey->config;
 
-    survey->takes_others = true;
     it->is_lost = access(config->ledger_path, F_OK) != 0 && errno == ENOENT;
     if (it->is_lost) {
         return ledger_scratch_open(config->ledger_path, config->job_name, false, &survey->ledger,
@@ -116,7 +115,6 @@ static bool find_beginnings(struct restarting *it, struct err *err)
         }
     }
     survey_keep(survey, SIDE_INPUTS, is_of_read_topic, NULL);
-    survey->time_ms = config->start_ms;
     if (!survey_ask_log(survey, SIDE_INPUTS, first, err) ||
         !survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err)) {
         return false;
@@ -465,7 +463,7 @@ static bool restart_job(struct survey *survey, struct err *err)
     struct restarting it = {.survey = survey};
     bool has_records = false;
     bool ok = survey_refuse_shared(survey, err) && open_ledger(&it, err) &&
-              survey_ask_topics(survey, err) && find_beginnings(&it, err) &&
+              survey_ask_topics_for(survey, ON_ANY_CLUSTER, err) && find_beginnings(&it, err) &&
               find_tables(&it, err) && survey_ask_database(survey, false, err);
 
     if (ok) {

@@ -335,8 +335,8 @@ static void tell_retry(const struct retrying *it)
                    "The next start retries %s refused row%s, before it reads other records.",
                    text_number(it->rows, number), it->rows == 1 ? "" : "s");
     }
-    survey->nothing = records + it->rows == 0;
-    if (survey->nothing) {
+    survey->answer.nothing = records + it->rows == 0;
+    if (survey->answer.nothing) {
         answer_add(&survey->answer, survey->line.offset_count == 0 && count_found(it) == 0
                                         ? "The ledger has no record that was set aside."
                                         : "No record is left that could go through the SQL again.");
@@ -368,7 +368,7 @@ static bool retry_records(struct survey *survey, struct err *err)
     bool ok = config->group_share && config_stages_batches(config) ? shared_retry(survey, err)
                                                                    : retry_from_ledger(survey, err);
 
-    if (ok && !survey->nothing && config->output_table != NULL &&
+    if (ok && !survey->answer.nothing && config->output_table != NULL &&
         config->table.key != TABLE_KEY_NONE) {
         answer_add(
             &survey->answer,

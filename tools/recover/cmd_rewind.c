@@ -106,7 +106,7 @@ static bool choose_targets(struct survey *survey, struct err *err)
             return ok;
         }
     }
-    ok = moved_inputs_choose(survey, err);
+    ok = moved_inputs_choose(survey, false, err);
     for (size_t i = 0; ok && line->to_batch != INT64_MAX && i < inputs->count; i++) {
         struct survey_partition *partition = &inputs->items[i];
 
@@ -181,7 +181,7 @@ static bool limit_targets(struct survey *survey, int64_t *offsets_out, struct er
         return true;
     }
     survey_keep(survey, SIDE_INPUTS, goes_back, NULL);
-    survey->nothing = inputs->count == 0;
+    survey->answer.nothing = inputs->count == 0;
     return !survey->in_doubt || inputs->count > 0 ||
            err_set(err, ERR_DECISION, 0,
                    "no input was truncated before batch %" PRId64 ", which is in doubt: start the "
@@ -250,7 +250,7 @@ static bool refuse_rewind(struct survey *survey, struct err *err)
 
     survey->patience = (struct patience){.timeout_ms = REFUSAL_WAIT_MS};
     if (may_point_forwards(&survey->line) && survey_ask_topics(survey, &ignored) &&
-        moved_inputs_keep_read(survey, &ignored) && moved_inputs_choose(survey, &ignored)) {
+        moved_inputs_keep_read(survey, &ignored) && moved_inputs_choose(survey, false, &ignored)) {
         jump = find_jump(survey);
     }
     if (jump != NULL) {
@@ -355,7 +355,7 @@ bool run_rewind(struct survey *survey, struct err *err)
         answer_add(&survey->answer, "The job isn't beyond that.\n" JUMP_ADVICE, jump);
         free(jump);
         survey->answer.next = "without that command, the next start reads those records";
-        survey->nothing = true;
+        survey->answer.nothing = true;
         return true;
     }
     if (!limit_targets(survey, &offsets, err) || !tell_skipped(survey, err)) {
@@ -369,7 +369,7 @@ bool run_rewind(struct survey *survey, struct err *err)
         return false;
     }
     tell_effect(survey, offsets);
-    survey->must_decide = true;
+    survey->answer.must_decide = true;
     return true;
 }
 

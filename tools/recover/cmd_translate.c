@@ -30,6 +30,7 @@ static const struct command_line_usage USAGE = {
            "no broker answers; 77 no offset in the output fits, and why; 65, 78 ledger or settings "
            "can't be used.",
     .takes = TAKES_YES | TAKES_GROUP,
+    .ledger = READS_LEDGER,
 };
 
 /* ---- may it be done? ---- */
@@ -353,7 +354,7 @@ static bool translate_offsets(struct translating *it, struct err *err)
         return false;
     }
     survey->answer.next = "start the group's consumers with the outputs";
-    survey->nothing = same;
+    survey->answer.nothing = same;
     return true;
 }
 

@@ -38,10 +38,18 @@ enum {
     TAKES_CONNECT = 32768, /* must be there */
 };
 
+/* What a command does with the job's ledger. */
+enum ledger_use {
+    CHANGES_LEDGER, /* with --yes, which takes ledger.topic over and fences the job */
+    CHANGES_BACKUP, /* the same, for a file that people have put back */
+    READS_LEDGER,   /* also with --yes */
+    USES_NO_LEDGER,
+};
+
 struct command_line_usage {
     const char *doc; /* for --help; the text behind \v comes after the options */
     unsigned takes;
-    bool is_for_backup; /* people call it for a file that they have put back */
+    enum ledger_use ledger; /* for survey_run */
 };
 
 /* An offset of an input partition. */
@@ -89,6 +97,7 @@ struct command_line {
     bool deletes;
     bool watch;
     bool connect;
+    bool is_step; /* mend runs the command, and prints its answer */
 };
 
 /* The exit code when something was checked and isn't as it must be. */
@@ -153,6 +162,7 @@ bool run_rewind(struct survey *survey, struct err *err);
 bool run_forget(struct survey *survey, struct err *err);
 bool run_resolve(struct survey *survey, struct err *err);
 bool run_reconcile(struct survey *survey, struct err *err);
-bool run_rebuild(struct survey *survey, struct err *err); /* whatever file is at its path */
+/* `replaces_file`: a file at the ledger's path is damaged or unused, and is moved away. */
+bool run_rebuild(struct survey *survey, bool replaces_file, struct err *err);
 
 #endif

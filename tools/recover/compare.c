@@ -47,7 +47,7 @@ bool compare_init(struct compare *compare, struct survey *survey, bool is_repair
     *compare =
         (struct compare){.survey = survey, .is_repair = is_repair, .told_ms = clock_monotonic_ms()};
     compare->diff = diff_new(config, &options);
-    survey->is_told = true;
+    survey->answer.is_told = true;
     if (config->output_table == NULL || config->database == NULL) {
         return err_set(err, ERR_SETTINGS, 0,
                        "only a job with output.table and output.database has tables that can be "
@@ -280,10 +280,10 @@ bool compare_run(struct survey *survey, bool is_repair, struct err *err)
     is_judged = ok && compare_judge(&compare, err);
     ok = is_judged && (!survey->line.yes || compare_write(&compare, err));
     if (is_judged) { /* also after an error: some rows may have been written */
-        survey->code = compare_report(&compare);
+        survey->answer.code = compare_report(&compare);
     }
     if (ok) {
-        ok = compare_write_metrics(&compare, survey->code, err);
+        ok = compare_write_metrics(&compare, survey->answer.code, err);
     } else if (!compare_write_metrics(&compare, err_exit_code(err->kind), &unwritten)) {
         (void)command_line_failed(&unwritten);
     }

@@ -125,8 +125,7 @@ static bool jump_choose_targets(struct survey *survey, struct err *err)
         answer_add(&survey->answer,
                    "--to-time is in the future. Only records that exist now are skipped.");
     }
-    survey->passes_older = true;
-    ok = moved_inputs_choose(survey, err) &&
+    ok = moved_inputs_choose(survey, true, err) &&
          survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) &&
          survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err) &&
          survey_ask_log(survey, SIDE_INPUTS, OFFSET_LAST_STABLE, err);
@@ -208,8 +207,8 @@ static void jump_tell(struct survey *survey)
     const int64_t offsets = jump_tell_ranges(survey);
     char number[NUMBER_SIZE];
 
-    survey->nothing = offsets == 0;
-    if (survey->nothing) {
+    survey->answer.nothing = offsets == 0;
+    if (survey->answer.nothing) {
         answer_add(&survey->answer, "No record is skipped.");
         return;
     }
@@ -305,5 +304,5 @@ bool jump_run(struct survey *survey, struct err *err)
         return false;
     }
     jump_tell(survey);
-    return survey->nothing || !survey->line.yes || jump_write(survey, err);
+    return survey->answer.nothing || !survey->line.yes || jump_write(survey, err);
 }

@@ -154,8 +154,7 @@ bool losses_find(struct survey *survey, struct losses *losses, const char *what_
     struct stored_losses stored = {0};
     bool ok;
 
-    survey->takes_others = true;
-    if (!survey_open_ledger(survey, err) || !survey_ask_topics(survey, err) ||
+    if (!survey_open_ledger(survey, err) || !survey_ask_topics_for(survey, ON_ANY_CLUSTER, err) ||
         !survey_has_moved(survey, SIDE_OUTPUTS, &losses->moved, err)) {
         return false;
     }

@@ -263,7 +263,7 @@ static bool inquiry_run(struct inquiry *inquiry, struct err *err)
     if (!survey_open_ledger(survey, err)) {
         return false;
     }
-    found->is_group_unasked = !survey_ask_topics(survey, &found->why);
+    found->is_group_unasked = !survey_ask_topics_for(survey, ON_ANY_CLUSTER, &found->why);
     survey_keep(survey, SIDE_INPUTS, survey_is_read, NULL);
     if (found->is_group_unasked || !survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, &found->why)) {
         found->is_group_unasked = found->is_uncounted = true;
@@ -296,7 +296,6 @@ bool outdated_ask(struct survey *survey, struct err *err)
     struct inquiry inquiry = {.found = &survey->outdated,
                               .survey = {.config = survey->config,
                                          .patience = survey->patience,
-                                         .takes_others = true,
                                          .ledger = survey->ledger,
                                          .stages_batches = survey->stages_batches}};
     bool ok;

@@ -226,7 +226,7 @@ static bool prove_copies(struct last_search *it, struct err *err)
             return last_copies_refuse(copy, err);
         }
         if (copy->proof == COPIES_UNPROVED) {
-            it->survey->must_decide = it->survey->answer.lost.is_unknown = true;
+            it->survey->answer.must_decide = it->survey->answer.lost.is_unknown = true;
             answer_add(
                 &it->survey->answer,
                 "%s[%" PRId32
@@ -372,7 +372,7 @@ static bool choose_offsets(struct survey *survey, bool is_new, size_t *count_out
             doubts[i] = mem_text("it wasn't, and there is no ledger that has its beginning");
         }
         tell_input(partition, doubts[i], &survey->answer, last_copied);
-        survey->must_decide |= partition->mark.offset >= 0; /* somebody may have wanted that */
+        survey->answer.must_decide |= partition->mark.offset >= 0; /* somebody may want that */
         if (doubts[i] == NULL) {
             ++*count_out;
         } else {
@@ -415,8 +415,8 @@ static bool find_marks(struct survey *survey, struct err *err)
     bool needs_rest =
         survey->line.to_last_copied || (survey->line.yes && config_shares_database(survey->config));
 
-    survey->takes_others = true;
-    if (!survey_open_ledger_if_any(survey, err) || !survey_ask_topics(survey, err)) {
+    if (!survey_open_ledger_if_any(survey, err) ||
+        !survey_ask_topics_for(survey, ON_ANY_CLUSTER, err)) {
         return false;
     }
     survey_keep(survey, SIDE_INPUTS, survey_is_read, NULL);
@@ -444,13 +444,13 @@ bool reconcile_shared(struct survey *survey, struct err *err)
     if (!ok || (survey->line.yes && count > 0 && !write_marks(survey, count, err))) {
         return false;
     }
-    survey->nothing = count + untold == 0;
+    survey->answer.nothing = count + untold == 0;
     if (untold == 0) {
         return true;
     }
     survey->answer.next = "set the offsets of those that nothing tells of";
-    if (!survey->is_quiet) {
-        answer_print(&survey->answer, &survey->line, survey->config, false);
+    if (!survey->line.is_step) {
+        answer_print(&survey->answer, &survey->line, survey->config);
     }
     return refuse_untold(survey, untold, survey->line.yes || count == 0, err);
 }

@@ -158,11 +158,9 @@ static bool on_error_record(void *arg, struct survey_partition *partition,
     return ok;
 }
 
-static bool is_asked(const void *arg, const struct survey_partition *partition)
+static bool is_asked(const void *topic, const struct survey_partition *partition)
 {
-    const struct survey *survey = arg;
-
-    return strcmp(partition->topic, survey->also) == 0;
+    return strcmp(partition->topic, topic) == 0;
 }
 
 static bool choose_records(const struct command_line_offset *wanted,
@@ -190,8 +188,7 @@ static bool read_error_topic(struct retrying *it, const struct command_line_offs
     int32_t partitions;
     bool ok;
 
-    survey->also = wanted->topic;
-    if (!survey_ask_topics(survey, err)) {
+    if (!survey_ask_topics_for(survey, (struct topics_wanted){.output = wanted->topic}, err)) {
         return false;
     }
     partitions = survey_partitions(survey, SIDE_OUTPUTS, wanted->topic);
@@ -201,7 +198,7 @@ static bool read_error_topic(struct retrying *it, const struct command_line_offs
             partitions == 0 ? "topic" : "such partition of", wanted->topic,
             partitions == 0 ? ", neither among the job's inputs nor as a dead-letter topic" : "");
     }
-    survey_keep(survey, SIDE_OUTPUTS, is_asked, survey);
+    survey_keep(survey, SIDE_OUTPUTS, is_asked, wanted->topic);
     ok = survey_ask_stable(survey, err);
     for (size_t i = 0; ok && i < outputs->count; i++) {
         ok = choose_records(wanted, &outputs->items[i], err);

@@ -78,9 +78,9 @@ bool shared_retry(struct survey *survey, struct err *err)
             return false;
         }
     }
-    survey->nothing = wanting.records == 0;
+    survey->answer.nothing = wanting.records == 0;
     survey->answer.next = "the job's processes do the rest, now or when they start";
-    if (survey->nothing) {
+    if (survey->answer.nothing) {
         answer_add(&survey->answer, "oncesink_set_aside has no entry that could be retried.");
     } else {
         answer_add(&survey->answer,
@@ -167,7 +167,7 @@ bool shared_forget(struct survey *survey, bool *is_old_out, struct err *err)
     const struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
     const char *topic = survey->line.input;
 
-    if (!survey_ask_shared(survey, err) || !survey_ask_topics(survey, err)) {
+    if (!survey_ask_shared(survey, err) || !survey_ask_topics_for(survey, ON_ANY_CLUSTER, err)) {
         return false;
     }
     survey_keep(survey, SIDE_INPUTS, is_forgotten, survey);
@@ -347,7 +347,7 @@ bool shared_reconcile(struct survey *survey, size_t *count_out, struct err *err)
     for (size_t i = 0; i < partitions->count; i++) {
         if (needs_person(survey, &partitions->items[i])) {
             reconcile_partition(survey, &partitions->items[i], &moved);
-            survey->must_decide = true;
+            survey->answer.must_decide = true;
             ++*count_out;
         }
     }

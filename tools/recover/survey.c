@@ -60,22 +60,20 @@ static bool survey_check_backup(struct config *config, struct err *err)
 }
 
 /* K11, the recovery tool. A change of the file alone would be undone by the next machine. */
-static bool survey_find_ledger(struct survey *survey, const struct command_line_usage *usage,
-                               struct err *err)
+static bool survey_find_ledger(struct survey *survey, enum ledger_use use, struct err *err)
 {
-    const unsigned takes = usage->takes;
     struct ledger_topic_look look = {0};
     bool is_empty;
     bool ok;
 
-    if (survey->config->ledger_topic == NULL || (takes & TAKES_TABLES) != 0) {
-        return true; /* compare and repair have no ledger */
+    if (survey->config->ledger_topic == NULL || use == USES_NO_LEDGER) {
+        return true;
     }
-    if (usage->is_for_backup && access(survey->config->ledger_path, F_OK) == 0 &&
+    if (use == CHANGES_BACKUP && access(survey->config->ledger_path, F_OK) == 0 &&
         !survey_check_backup(survey->config, err)) {
         return false;
     }
-    if (!survey->line.yes || (takes & TAKES_GROUP) != 0) {
+    if (!survey->line.yes || use == READS_LEDGER) {
         ok = ledger_topic_read_copy(survey->config, &look, err);
         is_empty = look.head.timeline.id[0] == '\0';
         log_set_level(LOG_WARNING);
@@ -111,7 +109,7 @@ static void tell_last_stop(const struct survey *survey)
     struct err ignored;
     char *refusal = NULL;
 
-    if (survey->nothing && !survey->is_quiet && survey->ledger != NULL &&
+    if (survey->answer.nothing && !survey->line.is_step && survey->ledger != NULL &&
         ledger_last_refusal(survey->ledger, &refusal, &ignored) && refusal != NULL) {
         fprintf(stderr, "The job has stopped for something else. If that isn't fixed yet: %s\n",
                 advice_command("mend").text);
@@ -124,17 +122,19 @@ int survey_run(int argc, char **argv, const struct command_line_usage *usage,
 {
     struct survey survey = {0};
     struct err err = {0};
+    int code;
     bool ok;
 
     command_line_parse(argc, argv, usage, &survey.line);
-    ok = survey_open(&survey, &err) && survey_find_ledger(&survey, usage, &err) &&
+    ok = survey_open(&survey, &err) && survey_find_ledger(&survey, usage->ledger, &err) &&
          command(&survey, &err);
-    if (ok && !survey.is_told) {
-        answer_print(&survey.answer, &survey.line, survey.config, survey.nothing);
+    if (ok && !survey.answer.is_told) {
+        answer_print(&survey.answer, &survey.line, survey.config);
     }
     if (ok) {
         tell_last_stop(&survey);
     }
+    code = survey.answer.code;
     survey_forget(&survey);
     ledger_topic_close(survey.ledger_topic);
     client_free_admins(survey.admin);
@@ -142,7 +142,7 @@ int survey_run(int argc, char **argv, const struct command_line_usage *usage,
     config_free(survey.config);
     free(survey.line.offsets);
     free(survey.line.tables);
-    return ok ? survey.code : command_line_failed(&err);
+    return ok ? code : command_line_failed(&err);
 }
 
 bool survey_refuse_shared(const struct survey *survey, struct err *err)

@@ -76,10 +76,6 @@ struct survey {
     struct topic_sides metadata;
     struct strlist names[SIDES]; /* of the topics that brokers are asked about */
     struct strlist errors;       /* those of them that are error topics */
-    const char *also;            /* an output to ask about, too; NULL = none */
-    int64_t time_ms;             /* for OFFSET_AT_TIME */
-    bool passes_older;           /* … as in struct time_search */
-    bool takes_others;           /* the command is for a job that is on other clusters now */
 
     struct ledger_topic *ledger_topic; /* that we have taken over; NULL = none */
     struct ledger *ledger;             /* NULL = not opened */
@@ -90,7 +86,6 @@ struct survey {
     struct ledger_outputs outputs;
     struct ledger_skipped skipped; /* survey_ask_skipped */
     struct outdated outdated;      /* outdated_ask */
-    bool replaces_file;            /* a file at the ledger's path is damaged or unused */
 
     struct database_admin *database_admin; /* NULL = not asked, or the job has no database */
     struct database_progress database;     /* without one, it is ROWS_LEVEL */
@@ -103,13 +98,7 @@ struct survey {
     struct range_reader *reader;
     enum client_purpose reader_purpose;
 
-    /* What the command says. survey_run prints it. */
-    struct answer answer;
-    bool nothing;     /* there was nothing to do; also beside an error that only says so */
-    bool must_decide; /* what it does can lose or double records */
-    bool is_told;     /* the command has printed its answer itself */
-    bool is_quiet;    /* another command runs this one: nothing is printed */
-    int code;         /* the exit code of a command that has succeeded; 0 at first */
+    struct answer answer; /* what the command says; survey_run prints it */
 };
 
 /* Runs a command from its command line to its exit code: it gets the settings and the clients. With
@@ -187,8 +176,16 @@ MUST_CHECK bool survey_follow_database(struct survey *survey, struct err *err);
 
 /* Asks for partitions, ids, replicas and configs of all topics in the settings, in the ledger's
  * outputs and in the batch in doubt, and fills `partitions`. ERR_DECISION: an address leads to
- * another cluster than the ledger's, and the command doesn't take others. */
+ * another cluster than the ledger's. */
 MUST_CHECK bool survey_ask_topics(struct survey *survey, struct err *err);
+
+struct topics_wanted {
+    bool on_any_cluster; /* the command is also for a job that is on other clusters now */
+    const char *output;  /* one more to ask about; NULL = none */
+};
+#define ON_ANY_CLUSTER ((struct topics_wanted){.on_any_cluster = true})
+MUST_CHECK bool survey_ask_topics_for(struct survey *survey, struct topics_wanted wanted,
+                                      struct err *err);
 
 /* Frees what survey_ask_topics has found. */
 void survey_forget_topics(struct survey *survey);
@@ -246,9 +243,12 @@ void survey_settle(const struct survey *survey);
 
 /* ---- logs and records ---- */
 
-/* Fills log[kind] of each partition that is there. */
+/* Fills log[kind] of each partition that is there. OFFSET_AT_TIME: the time of input.start. */
 MUST_CHECK bool survey_ask_log(struct survey *survey, enum side side, enum offset_kind kind,
                                struct err *err);
+
+/* Fills the inputs' log[OFFSET_AT_TIME] for --to-time. `passes_older`: as in struct time_search. */
+MUST_CHECK bool survey_ask_to_time(struct survey *survey, bool passes_older, struct err *err);
 
 /* Sets each input's `began` to where auto.offset.reset says. `is_new`: the job has no offsets, so
  * group:NAME counts (I6, another group's offsets). */

@@ -23,14 +23,15 @@ enum {
 
 /* ---- logs ---- */
 
-bool survey_ask_log(struct survey *survey, enum side side, enum offset_kind kind, struct err *err)
+static bool ask_log(struct survey *survey, enum side side, enum offset_kind kind, int64_t time_ms,
+                    bool passes_older, struct err *err)
 {
     struct survey_side *partitions = &survey->partitions[side];
     struct listed_offset *items = mem_array(partitions->count, sizeof(*items));
     const struct time_search search = {.config = survey->config,
                                        .admin = survey->admin[side],
                                        .topics = &survey->metadata,
-                                       .passes_older = survey->passes_older};
+                                       .passes_older = passes_older};
     size_t count = 0;
     bool ok;
 
@@ -38,7 +39,7 @@ bool survey_ask_log(struct survey *survey, enum side side, enum offset_kind kind
         if (partitions->items[i].is_there) {
             items[count++] = (struct listed_offset){.topic = partitions->items[i].topic,
                                                     .partition = partitions->items[i].partition,
-                                                    .time_ms = survey->time_ms};
+                                                    .time_ms = time_ms};
         }
     }
     ok = kind == OFFSET_AT_TIME
@@ -51,6 +52,16 @@ bool survey_ask_log(struct survey *survey, enum side side, enum offset_kind kind
     }
     free(items);
     return ok;
+}
+
+bool survey_ask_log(struct survey *survey, enum side side, enum offset_kind kind, struct err *err)
+{
+    return ask_log(survey, side, kind, survey->config->start_ms, false, err);
+}
+
+bool survey_ask_to_time(struct survey *survey, bool passes_older, struct err *err)
+{
+    return ask_log(survey, SIDE_INPUTS, OFFSET_AT_TIME, survey->line.to_time_ms, passes_older, err);
 }
 
 bool survey_ask_stable(struct survey *survey, struct err *err)
@@ -220,7 +231,6 @@ bool survey_ask_first(struct survey *survey, bool is_new, struct err *err)
     enum offset_kind first = topics_inputs_first(config);
     bool ok;
 
-    survey->time_ms = config->start_ms;
     ok = survey_ask_log(survey, SIDE_INPUTS, first, err);
     for (size_t i = 0; i < inputs->count; i++) {
         const struct survey_partition *input = &inputs->items[i];

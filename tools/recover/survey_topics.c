@@ -86,12 +86,10 @@ static void add_topics(struct survey *survey, bool errors)
     for (size_t i = 0; i < survey->outputs.count; i++) {
         add_topic(survey, SIDE_OUTPUTS, mem_text(survey->outputs.items[i].topic));
     }
-    if (survey->also != NULL) {
-        add_topic(survey, SIDE_OUTPUTS, mem_text(survey->also));
-    }
 }
 
-static bool ask_topics(struct survey *survey, bool errors, struct err *err)
+static bool ask_topics(struct survey *survey, struct topics_wanted wanted, bool errors,
+                       struct err *err)
 {
     struct topic_sides *topics = &survey->metadata;
 
@@ -101,6 +99,9 @@ static bool ask_topics(struct survey *survey, bool errors, struct err *err)
     }
     survey_forget_topics(survey);
     add_topics(survey, errors);
+    if (wanted.output != NULL) {
+        add_topic(survey, SIDE_OUTPUTS, mem_text(wanted.output));
+    }
     topic_sides_open(topics, survey->admin);
     if (!topic_sides_refresh(topics, &survey->patience, err)) {
         return false;
@@ -108,7 +109,7 @@ static bool ask_topics(struct survey *survey, bool errors, struct err *err)
     topic_sides_ask(topics);
     topic_sides_step(topics, ANSWER_MS);
     return clusters_check_own(survey->config, survey->admin, &survey->patience, err) &&
-           (survey->ledger == NULL || survey->takes_others ||
+           (survey->ledger == NULL || wanted.on_any_cluster ||
             clusters_check_ledger(survey->config, survey->admin, survey->ledger, err));
 }
 
@@ -191,14 +192,19 @@ static void make_partitions(struct survey *survey)
 }
 
 /* The job's user may lack the rights for an error topic. Then no record of the job is in it. */
-bool survey_ask_topics(struct survey *survey, struct err *err)
+bool survey_ask_topics_for(struct survey *survey, struct topics_wanted wanted, struct err *err)
 {
-    if (!ask_topics(survey, true, err) &&
-        (err->kind != ERR_DECISION || !ask_topics(survey, false, err))) {
+    if (!ask_topics(survey, wanted, true, err) &&
+        (err->kind != ERR_DECISION || !ask_topics(survey, wanted, false, err))) {
         return false;
     }
     make_partitions(survey);
     return true;
+}
+
+bool survey_ask_topics(struct survey *survey, struct err *err)
+{
+    return survey_ask_topics_for(survey, (struct topics_wanted){0}, err);
 }
 
 void survey_keep(struct survey *survey, enum side side,
