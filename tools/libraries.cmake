@@ -201,7 +201,7 @@ system_library(SASL SASL libsasl2 libsasl2-dev cyrus-sasl-devel)
 system_library(OpenSSL OPENSSL openssl>=3 libssl-dev openssl-devel)
 # Only their headers: a job loads these libraries when it needs them.
 system_library(libmicrohttpd MICROHTTPD libmicrohttpd libmicrohttpd-dev libmicrohttpd-devel)
-system_library(libcurl CURL libcurl libcurl4-openssl-dev libcurl-devel)
+system_library(libcurl CURL libcurl>=7.87 libcurl4-openssl-dev libcurl-devel)
 system_library(libpq PQ libpq libpq-dev libpq-devel)
 
 # ── the optional ones ───────────────────────────────────────────────────────────────────────────

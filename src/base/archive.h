@@ -11,7 +11,7 @@
 void archive_init(void);
 
 /* The same certificates for libcurl, which doesn't ask OpenSSL; NULL if the host has none.
- * False: this isn't the archive. Any thread, also in a child of the process that called init. */
+ * False: this isn't the archive. Any thread. */
 bool archive_ca_file(const char **path_out);
 
 /* The archive's folder of a library's plug-ins, which the caller frees; NULL = this isn't the

@@ -11,6 +11,7 @@
 #include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
+#include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -57,8 +58,11 @@ static int command_close_our_files(posix_spawn_file_actions_t *files)
 #endif
 }
 
-int command_spawn(const char *path, char *const argv[], posix_spawn_file_actions_t *files,
-                  pid_t *child_out)
+/* As posix_spawn, with its result. `files` sets the child's standard streams, and is added to: the
+ * child gets no other file of ours, and no blocked signal. It leads a process group of its own:
+ * Ctrl-C is for us, and what the child starts can be ended with it. */
+static int command_spawn(const char *path, char *const argv[], posix_spawn_file_actions_t *files,
+                         pid_t *child_out)
 {
     posix_spawnattr_t attributes;
     sigset_t none;

@@ -5,8 +5,6 @@
 
 #include "base/err.h"
 
-#include <spawn.h>
-
 enum { COMMAND_PRINTED_BYTES_MAX = 1024 * 1024 };
 
 /* `command` is for the shell. The text that it prints is without blanks at its ends; the caller
@@ -16,11 +14,5 @@ enum { COMMAND_PRINTED_BYTES_MAX = 1024 * 1024 };
  * text has the last line of its standard error. */
 MUST_CHECK bool command_run(const char *command, int64_t timeout_ms, char **printed_out,
                             struct err *err);
-
-/* As posix_spawn, with its result. `files` sets the child's standard streams, and is added to: the
- * child gets no other file of ours, and no blocked signal. It leads a process group of its own:
- * Ctrl-C is for us, and what the child starts can be ended with it. */
-MUST_CHECK int command_spawn(const char *path, char *const argv[],
-                             posix_spawn_file_actions_t *files, pid_t *child_out);
 
 #endif

@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "login/aws_answer.h"
 #include "login/aws_files.h"
-#include "web/fetch.h"
+#include "base/fetch.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* The services of AWS that give credentials, asked through web/fetch.h. Each address can be set by
+/* The services of AWS that give credentials, asked through base/fetch.h. Each address can be set by
  * the variable that Amazon's own tools know. Any thread; each call waits for its answers.
  *
  * The credentials are filled on success, and are the caller's. ERR_TEMPORARY: the service can't be

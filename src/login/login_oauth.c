@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "login/aws_token.h"
-#include "web/fetch.h"
+#include "base/fetch.h"
 
 #include <errno.h>
 #include <stdio.h>

@@ -4,7 +4,6 @@
 
 #include "base/command.h"
 #include "base/mem.h"
-#include "web/fetch.h"
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -349,7 +348,7 @@ static void what_the_environment_says_is_checked_before_it_is_used(void **state)
     free(uri);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(the_first_place_that_has_credentials_wins, set_up),
@@ -358,7 +357,5 @@ int main(int argc, char **argv)
         cmocka_unit_test_setup(what_the_environment_says_is_checked_before_it_is_used, set_up),
     };
 
-    (void)argc;
-    fetch_init(argv);
     return cmocka_run_group_tests(tests, set_up_world, tear_down_world);
 }

@@ -1,11 +1,12 @@
-/* Web servers of the test's own, asked through a child process. The plain one is a thread that
- * answers each path in its own way; the one with TLS is openssl's. */
-#include "web/fetch.h"
+/* Web servers of the test's own. The plain one is a thread that answers each path in its own way;
+ * the one with TLS is openssl's. */
+#include "base/fetch.h"
 
 #include "base/clock.h"
 #include "base/mem.h"
 
 #include <arpa/inet.h>
+#include <netdb.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <pthread.h>
@@ -18,7 +19,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -103,6 +103,8 @@ static void *serve(void *arg)
             send_text(fd, "HTTP/1.0 302 Found\r\nLocation: file:///etc/hostname\r\n\r\n");
         } else if (strstr(asked, " /refused ") != NULL) {
             send_text(fd, "HTTP/1.0 401 Unauthorized\r\n\r\nwho are you?");
+        } else if (strstr(asked, " /empty ") != NULL) {
+            send_text(fd, "HTTP/1.0 204 No Content\r\n\r\n");
         } else if (strstr(asked, " /flood ") != NULL) {
             send_flood(fd);
         } else if (strstr(asked, " /silent ") != NULL) {
@@ -228,6 +230,7 @@ static void an_answer_that_says_no_is_an_answer(void **state)
 {
     (void)state;
     assert_answer(&(struct fetch_request){.url = url_of("/refused")}, 401, "who are you?");
+    assert_answer(&(struct fetch_request){.url = url_of("/empty")}, 204, "");
 }
 
 static void a_question_is_sent_on_but_a_body_isnt(void **state)
@@ -290,54 +293,50 @@ static void an_address_is_shown_without_its_secrets(void **state)
     }
 }
 
-/* The server's side of the connection ends when the child does. */
-static void wait_until_given_up(int fd)
+static bool until_the_server_is_asked(void *arg, struct err *err)
 {
-    struct pollfd given_up = {.fd = fd, .events = POLLIN};
-    char byte;
+    bool is_asked;
 
-    assert_int_equal(poll(&given_up, 1, PATIENCE_MS), 1);
-    assert_true(read(fd, &byte, 1) <= 0);
-    close(fd);
+    pthread_mutex_lock(&server.lock);
+    is_asked = strstr(server.asked, arg) != NULL;
+    pthread_mutex_unlock(&server.lock);
+    return !is_asked || err_set(err, ERR_STOPPED, 0, "asked to stop");
 }
 
-static int accept_request(int fd)
+static void the_caller_can_end_a_request(void **state)
 {
-    static char asked[ASKED_BYTES_MAX + 1];
-    int client = accept(fd, NULL, NULL);
-
-    read_request(client, asked);
-    return client;
-}
-
-static void the_child_ends_with_its_parent(void **state)
-{
-    int port;
-    int fd = listen_somewhere(&port);
-    char url[URL_SIZE];
-    const struct fetch_request request = {.url = url, .timeout_ms = 10 * PATIENCE_MS};
-    struct err err;
-    struct fetch *fetch;
-    pid_t parent;
-    int client;
+    const struct fetch_request request = {.url = url_of("/silent"),
+                                          .bearer = "to-be-ended",
+                                          .timeout_ms = PATIENCE_MS,
+                                          .may_wait = until_the_server_is_asked,
+                                          .arg = "to-be-ended"};
 
     (void)state;
-    snprintf(url, sizeof(url), "http://127.0.0.1:%d/", port);
-    fetch = fetch_start(&request, &err);
-    assert_non_null(fetch);
-    client = accept_request(fd);
-    fetch_end(fetch);
-    wait_until_given_up(client);
+    assert_refused(&request, ERR_STOPPED, "asked to stop");
+    /* The server takes the next connection only when that one is closed. */
+    assert_answer(&(struct fetch_request){.url = url_of("/")}, 200, "hello");
+}
 
-    parent = fork();
-    if (parent == 0) {
-        _exit(fetch_start(&request, &err) == NULL || pause());
-    }
-    client = accept_request(fd);
-    kill(parent, SIGKILL);
-    assert_int_equal(waitpid(parent, NULL, 0), parent);
-    wait_until_given_up(client);
-    close(fd);
+/* Replaces the C library's, for libcurl: a name server that is silent for long. */
+int getaddrinfo(const char *name, const char *service, const struct addrinfo *req,
+                struct addrinfo **pai)
+{
+    (void)name;
+    (void)service;
+    (void)req;
+    (void)pai;
+    poll(NULL, 0, PATIENCE_MS);
+    return EAI_AGAIN;
+}
+
+static void a_silent_name_server_doesnt_hold_a_request(void **state)
+{
+    const struct fetch_request request = {.url = "http://registry.invalid/", .timeout_ms = 300};
+    int64_t begun_ms = clock_monotonic_ms();
+
+    (void)state;
+    assert_refused(&request, ERR_TEMPORARY, "Resolving timed out");
+    assert_true(clock_monotonic_ms() - begun_ms < PATIENCE_MS);
 }
 
 /* Runs a program, and returns its process. */
@@ -402,7 +401,7 @@ static void a_certificate_must_be_trusted(void **state)
     free(accept);
 }
 
-int main(int argc, char **argv)
+int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_server_gets_everything_that_was_asked),
@@ -414,12 +413,11 @@ int main(int argc, char **argv)
         cmocka_unit_test(an_answer_has_a_largest_size),
         cmocka_unit_test(a_silent_server_and_none_are_temporary),
         cmocka_unit_test(an_address_is_shown_without_its_secrets),
-        cmocka_unit_test(the_child_ends_with_its_parent),
+        cmocka_unit_test(the_caller_can_end_a_request),
+        cmocka_unit_test(a_silent_name_server_doesnt_hold_a_request),
         cmocka_unit_test(a_certificate_must_be_trusted),
     };
 
-    (void)argc;
-    fetch_init(argv);
     unsetenv("http_proxy"); /* the servers are on this machine */
     unsetenv("https_proxy");
     unsetenv("HTTPS_PROXY");

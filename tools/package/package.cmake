@@ -48,7 +48,7 @@ set(CPACK_DEBIAN_FILE_NAME DEB-DEFAULT)
 set(CPACK_DEBIAN_PACKAGE_SECTION net)
 set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 set(CPACK_DEBIAN_PACKAGE_DEPENDS passwd)
-# libmicrohttpd for http.listen, libcurl for a log-in by OAuth, libpq for output.database,
+# libmicrohttpd for http.listen, libcurl for OAuth and a registry, libpq for output.database,
 # libmariadb with its plug-ins for a source.database that is MySQL
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "sqlite3, libmicrohttpd12, libcurl4, libpq5, libmariadb3")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)

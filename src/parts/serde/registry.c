@@ -1,5 +1,5 @@
-/* Each question is a child process's (web/fetch.h). While it is under way the job's tasks are
- * alive, as with a question to brokers. The child reads certificates and keys anew each time.
+/* While a request is under way the job's tasks are alive, as with a request to brokers. Each
+ * request reads certificates and keys anew.
  *
  *     asked ─┬─► 200, and what a registry answers
  *            ├─► 404 with a registry's own code: asked once more, as another node of the registry
@@ -14,10 +14,9 @@
 #include "base/mem.h"
 #include "base/wait.h"
 #include "config/config_renew.h"
-#include "web/fetch.h"
+#include "base/fetch.h"
 
 #include <assert.h>
-#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -103,12 +102,28 @@ static void next_address(struct registry *registry)
     }
 }
 
+struct request_wait {
+    struct wait wait;
+    struct bytes address;
+};
+
+static bool request_may_wait(void *arg, struct err *err)
+{
+    const struct request_wait *it = arg;
+
+    if (clock_monotonic_ms() - it->wait.begun_ms >= TELL_MS) {
+        wait_tell("waiting for the schema registry %.*s", (int)it->address.size, it->address.at);
+    }
+    return wait_check(&it->wait, err);
+}
+
 static bool ask(struct registry *registry, const char *path, const struct patience *patience,
                 struct fetch_answer *answer_out, struct err *err)
 {
     const struct config_registry *settings = &registry->config->registry;
     struct bytes address = address_of(registry);
     char *url = mem_print("%.*s/%s", (int)address.size, address.at, path);
+    struct request_wait waiting = {.address = address};
     struct fetch_request request = {
         .url = url,
         .user_password = settings->user_info,
@@ -119,24 +134,13 @@ static bool ask(struct registry *registry, const char *path, const struct patien
                 .key_file = settings->key_file,
                 .key_password = settings->key_password,
                 .unverified = !settings->is_verified},
+        .may_wait = request_may_wait,
+        .arg = &waiting,
     };
-    int64_t began_ms = clock_monotonic_ms();
-    struct fetch *fetch = fetch_start(&request, err);
-    bool ended = false;
-    bool ok = fetch != NULL;
-    struct wait wait;
+    bool ok;
 
-    wait_init(&wait, patience);
-    while (ok && !ended) {
-        struct pollfd fd = {.fd = fetch_fd(fetch), .events = POLLIN};
-
-        if (clock_monotonic_ms() - began_ms >= TELL_MS) {
-            wait_tell("waiting for the schema registry %.*s", (int)address.size, address.at);
-        }
-        poll(&fd, 1, WAIT_STEP_MS);
-        ok = wait_check(&wait, err) && fetch_take(fetch, &ended, answer_out, err);
-    }
-    fetch_end(fetch);
+    wait_init(&waiting.wait, patience);
+    ok = fetch(&request, answer_out, err);
     free(url);
     if (!ok && err->kind != ERR_STOPPED) {
         err_wrap(err, "the schema registry");
