@@ -31,7 +31,7 @@ bool control_group_number(const char *folder, const char *file, int64_t *number_
 }
 
 /* Writes the folder of the group that the line names; false: it is another controller's. */
-static bool read_line(char *line, const char *controller, char folder[CONTROL_GROUP_PATH_SIZE])
+static bool read_line(char *line, char folder[CONTROL_GROUP_PATH_SIZE])
 {
     char *controllers = strchr(line, ':');
     char *path = controllers == NULL ? NULL : strchr(controllers + 1, ':');
@@ -42,7 +42,7 @@ static bool read_line(char *line, const char *controller, char folder[CONTROL_GR
     *path++ = '\0';
     controllers++;
     path[strcspn(path, "\n")] = '\0';
-    if (*controllers != '\0' && strcmp(controllers, controller) != 0) {
+    if (*controllers != '\0' && strcmp(controllers, "memory") != 0) {
         return false;
     }
     snprintf(folder, CONTROL_GROUP_PATH_SIZE, "%s/sys/fs/cgroup%s%s%s", failpoint_root(),
@@ -50,8 +50,7 @@ static bool read_line(char *line, const char *controller, char folder[CONTROL_GR
     return true;
 }
 
-bool control_groups_look(const char *controller, bool (*look)(const char *folder, void *arg),
-                         void *arg)
+bool control_groups_look(bool (*look)(const char *folder, void *arg), void *arg)
 {
     char folder[CONTROL_GROUP_PATH_SIZE];
     char line[LINE_SIZE];
@@ -63,7 +62,7 @@ bool control_groups_look(const char *controller, bool (*look)(const char *folder
     while (in != NULL && !found && fgets(line, sizeof(line), in) != NULL) {
         char *end = NULL;
 
-        if (read_line(line, controller, folder)) {
+        if (read_line(line, folder)) {
             end = folder + strlen(folder);
         }
         for (; end != NULL && !found; end = strrchr(folder, '/')) {

@@ -1,17 +1,15 @@
-/* Whether this process may make more threads, and which limit forbids it. */
+/* Whether this process may make more threads. Any thread. */
 #ifndef THREADS_H
 #define THREADS_H
 
-#include "base/err.h"
+#include <stdbool.h>
 
-#include <stddef.h>
+/* For the message about a thread that was refused. The kernel doesn't say which limit it was. */
+#define THREADS_ADVICE                                                                             \
+    "raise the limit on threads (TasksMax= of a unit, --pids-limit of a container, ulimit -u)"
 
-/* Makes `count` threads at once, which end again. ERR_TEMPORARY: a limit forbids it; the text names
- * the limit, and what raises it. Any thread. */
-MUST_CHECK bool threads_try(unsigned count, struct err *err);
-
-/* A thread could not be made just now: writes which limit forbids it, and what raises it. Any
- * thread. */
-void threads_limit(char *text, size_t size);
+/* Makes `count` threads at once, which end again. For libraries that don't report a refused thread.
+ * False: a limit forbids it. */
+bool threads_try(unsigned count);
 
 #endif

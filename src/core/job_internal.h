@@ -35,7 +35,6 @@ struct job {
     bool retries;                      /* stage_retry.c: records wait to go through the SQL again */
     bool has_large_batches;            /* stage_memory.c: it works off a backlog of random keys */
 
-    struct patience thread_patience; /* while a limit allows too few threads for a client */
     int64_t memory_trimmed_ms; /* job clock: when unused memory was last given back to the system */
 };
 

@@ -265,8 +265,9 @@ bool late_writes_check_headers(struct recovery *recovery, struct err *err)
         ok = read_some(recovery, &spans[i], count - i < TOGETHER ? count - i : TOGETHER, err);
     }
     free(spans);
-    if (!ok && err->kind == ERR_TEMPORARY) {
-        return true; /* a slow broker holds no batch up: the next one is looked at */
+    /* A slow broker holds no batch up: the next one is looked at. A lack of threads would last. */
+    if (!ok && err->kind == ERR_TEMPORARY && err->cause != RD_KAFKA_RESP_ERR__CRIT_SYS_RESOURCE) {
+        return true;
     }
     /* A former leader may say so. A real loss is for R8, an output that lost records. */
     if (!ok && err->cause == RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE) {

@@ -56,7 +56,7 @@ bool source_new(const struct config *config, enum client_purpose purpose, uint32
     source->fd = eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC);
     if (source->fd < 0) {
         err_set(err, ERR_FAILED, errno, "eventfd: %s", strerror(errno));
-    } else if (source_consumer_add(source, false, err)) {
+    } else if (source_consumer_add(source, err)) {
         *source_out = source;
         return true;
     } else {

@@ -44,10 +44,10 @@ void source_set_pace(struct source *source, enum source_pace pace)
     }
 }
 
-bool source_consumer_add(struct source *source, bool spare, struct err *err)
+bool source_consumer_add(struct source *source, struct err *err)
 {
-    struct client_options options = {
-        .purpose = source->purpose, .partitions = source->expected_partitions, .spare = spare};
+    struct client_options options = {.purpose = source->purpose,
+                                     .partitions = source->expected_partitions};
     struct source_consumer *consumer = mem_zero(sizeof(*consumer));
 
     if (!client_new(source->config, &options, &consumer->client, err)) {

@@ -68,8 +68,8 @@ struct source {
 
 /* ── source_consumer.c ───────────────────────────────────────────────────────────────────────── */
 
-/* Adds a consumer; doesn't wait for a broker. `spare`: as for client_new. */
-MUST_CHECK bool source_consumer_add(struct source *source, bool spare, struct err *err);
+/* Adds a consumer; doesn't wait for a broker. */
+MUST_CHECK bool source_consumer_add(struct source *source, struct err *err);
 
 /* Every message taken from it must be destroyed. `waits`: until it is closed, under the watchdog.
  * Else it closes by itself (client_reaper.h), as a broker that hangs may hold it up. */

@@ -119,15 +119,13 @@ static atomic_uint refused_threads;
  * list of brokers that it gets, but not while the client is made (client_new). */
 static void on_refused_thread(const rd_kafka_t *client)
 {
-    char limit[CLIENT_CLUSTER_TEXT_SIZE];
     char text[CLIENT_CLUSTER_TEXT_SIZE];
     bool news;
     bool login;
 
     atomic_fetch_add(&refused_threads, 1);
-    threads_limit(limit, sizeof(limit));
-    client_cluster_trouble(client_side_of(client), RD_KAFKA_RESP_ERR__CRIT_SYS_RESOURCE, limit,
-                           text, &news, &login);
+    client_cluster_trouble(client_side_of(client), RD_KAFKA_RESP_ERR__CRIT_SYS_RESOURCE,
+                           THREADS_ADVICE, text, &news, &login);
     if (news) {
         log_warning("%s: no thread for a broker: %s; trying again", rd_kafka_name(client), text);
     }

@@ -27,8 +27,7 @@ bool first_records_new(const struct config *config, struct first_records **recor
                        struct err *err)
 {
     /* The more partitions share the memory, the smaller are the fetches and the queue. */
-    const struct client_options options = {
-        .purpose = CLIENT_INPUT_LOG, .partitions = UINT32_MAX, .spare = true};
+    const struct client_options options = {.purpose = CLIENT_INPUT_LOG, .partitions = UINT32_MAX};
     rd_kafka_t *client = NULL;
 
     if (!client_new(config, &options, &client, err)) {

@@ -41,8 +41,7 @@ struct first_record {
 
 struct first_records;
 
-/* Makes the consumer; waits neither for a broker nor for threads. Errors are those of
- * client_new. */
+/* Makes the consumer; doesn't wait for a broker. Errors are those of client_new. */
 MUST_CHECK bool first_records_new(const struct config *config, struct first_records **records_out,
                                   struct err *err);
 

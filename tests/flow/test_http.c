@@ -162,7 +162,7 @@ static void too_few_threads_are_named(void **state)
         _exit(setrlimit(RLIMIT_NPROC, &one) != 0 || (geteuid() == 0 && setuid(NOBODY) != 0) ||
               http_open(server.address, &server.http, &err) || err.kind != ERR_TEMPORARY ||
               strstr(err.text, "http.listen") == NULL ||
-              strstr(err.text, "raise LimitNPROC=") == NULL);
+              strstr(err.text, "raise the limit on threads") == NULL);
     }
     assert_int_equal(waitpid(child, &status, 0), child);
     assert_true(WIFEXITED(status));

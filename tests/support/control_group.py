@@ -101,11 +101,6 @@ class TaskLimit(_Limit):
     def _set(self, folder, _):
         (folder / "pids.max").write_text(str(self.limit))
 
-    def change(self, limit):
-        """As `systemctl set-property` does it while the unit runs."""
-        self.limit = limit
-        self._set(self.folder, self.version)
-
 
 class MemoryLimit(_Limit):
     controller = "memory"

@@ -1,11 +1,10 @@
-/* Which limit keeps a process from making threads. Each limit is tried in a child process. */
+/* Whether a process may make threads. The limit is tried in a child process. */
 #include "base/threads.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
 #include <stdint.h>
-#include <string.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -16,11 +15,9 @@ enum { NOBODY = 65534 };
 
 static void as_many_threads_as_are_allowed_can_be_tried_again_and_again(void **state)
 {
-    struct err err = {.kind = ERR_NONE};
-
     (void)state;
     for (int i = 0; i < 100; i++) {
-        assert_true(threads_try(8, &err));
+        assert_true(threads_try(8));
     }
 }
 
@@ -28,21 +25,14 @@ static void as_many_threads_as_are_allowed_can_be_tried_again_and_again(void **s
 static int try_with_a_limit_of_one(void)
 {
     const struct rlimit one = {.rlim_cur = 1, .rlim_max = 1};
-    struct err err = {.kind = ERR_NONE};
 
     if (setrlimit(RLIMIT_NPROC, &one) != 0 || (geteuid() == 0 && setuid(NOBODY) != 0)) {
         return 1;
     }
-    if (threads_try(1, &err) || err.kind != ERR_TEMPORARY) {
-        return 2;
-    }
-    return strstr(err.text, "may have 1 processes and threads: raise LimitNPROC= of the unit, or "
-                            "ulimit -u") != NULL
-               ? 0
-               : 3;
+    return threads_try(1) ? 2 : 0;
 }
 
-static void the_users_limit_is_named_with_what_raises_it(void **state)
+static void a_thread_beyond_the_users_limit_is_refused(void **state)
 {
     pid_t child = fork();
     int status;
@@ -61,7 +51,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(as_many_threads_as_are_allowed_can_be_tried_again_and_again),
-        cmocka_unit_test(the_users_limit_is_named_with_what_raises_it),
+        cmocka_unit_test(a_thread_beyond_the_users_limit_is_refused),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

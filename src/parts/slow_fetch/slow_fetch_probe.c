@@ -46,8 +46,7 @@ struct slow_fetch_probe *slow_fetch_probe_new(const struct config *config,
 {
     struct client_options options = {
         .purpose = client_conf_side(purpose) == SIDE_INPUTS ? CLIENT_INPUT_LOG : CLIENT_OUTPUT,
-        .partitions = SMALL_SHARE,
-        .spare = true};
+        .partitions = SMALL_SHARE};
     struct slow_fetch_probe *probe = mem_zero(sizeof(*probe));
     rd_kafka_topic_partition_list_t *list;
     struct err err;

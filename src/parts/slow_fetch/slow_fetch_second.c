@@ -141,7 +141,7 @@ bool slow_fetch_second_begin(struct source *source, const size_t *indexes, size_
     /* Not the closing clients: another part may have ended one since the caller asked. */
     assert(count > 0 && source->slow.replaced_count < SLOW_REPLACED_MAX);
     source->slow.moved_ms = clock_monotonic_ms();
-    if ((is_fresh || source->consumer_count == 1) && !source_consumer_add(source, true, &trouble)) {
+    if ((is_fresh || source->consumer_count == 1) && !source_consumer_add(source, &trouble)) {
         log_warning("no fresh consumer: %s; going on with the one there is", trouble.text);
         return true;
     }

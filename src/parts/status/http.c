@@ -310,8 +310,9 @@ bool http_open(const char *address, struct http **http_out, struct err *err)
     if (!listen_at(address, &fd, err) || !http_library_load(&http->library, err)) {
         goto failed;
     }
-    if (!threads_try(1, err)) {
-        err_wrap(err, "http.listen = %s: no thread for the server", address);
+    if (!threads_try(1)) {
+        err_set(err, ERR_TEMPORARY, 0,
+                "http.listen = %s: no thread for the server: " THREADS_ADVICE, address);
         goto failed;
     }
     http->server = http_start(http, fd);
