@@ -107,6 +107,23 @@ def test_a_wrong_address_is_not_the_fault_of_a_record(trial, registry, page):
     assert trial.run(ORDER) is None and trial.code == 78 and "look at schema.registry.url" in trial.said, trial.said
 
 
+def test_a_missing_libcurl_is_named(trial, tmp_path, monkeypatch):
+    (tmp_path / "libcurl.so.4").touch()
+    monkeypatch.setenv("LD_LIBRARY_PATH", str(tmp_path))
+    assert trial.run(ORDER) is None and trial.code == 78, trial.said
+    assert "this needs libcurl: install the Debian package libcurl4" in trial.said
+
+
+def test_nobody_is_asked_for_the_password_of_a_key(trial, registry, tmp_path):
+    subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-subj", "/CN=job", "-passout", "pass:secret",
+                    "-keyout", tmp_path / "key", "-out", tmp_path / "crt"], check=True, capture_output=True)
+    trial.job.settings.update({"schema.registry.url": registry.url.replace("http:", "https:"),
+                               "schema.registry.ssl.certificate.location": tmp_path / "crt",
+                               "schema.registry.ssl.key.location": tmp_path / "key"})
+    assert trial.run(ORDER) is None and trial.code == 78, trial.said
+    assert "private key" in trial.said and "pass phrase" not in trial.said, trial.said
+
+
 def test_an_old_registry_is_one_though_it_knows_neither_types_nor_guids(trial, registry):
     unknown = 404, {"error_code": 404, "message": "HTTP 404 Not Found"}
     registry.answers = {"/schemas/types": unknown, "/schemas/guids/61616161-6161-6161-6161-616161616161": unknown}
