@@ -306,7 +306,7 @@ void comparison_deinit(struct comparison *comparison)
 
 /* ---- refusals ---- */
 
-/* Release 0.5 didn't note shows_masks. But only Connect's JSON has a schema in a plain value, and
+/* A stored table may lack shows_masks. But only Connect's JSON has a schema in a plain value, and
  * one mark proves that a format has marks. */
 static bool facts_show_masks(const struct comparison_facts *facts)
 {

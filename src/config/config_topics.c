@@ -7,6 +7,7 @@
 #include "config/config_list.h"
 #include "config/config_table.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -189,7 +190,7 @@ bool config_topics_check_sending(const struct config *config, struct err *err)
         }
     }
     return config->ledger_topic == NULL || config->delivery == DELIVERY_TRANSACTIONAL ||
-           err_set(err, ERR_SETTINGS, 0,
+           err_set(err, ERR_SETTINGS, EINVAL,
                    "%s: ledger.topic needs delivery.mode = transactional, since the job writes to "
                    "topics: only a transaction stops a replaced machine that wakes up. Their "
                    "consumers then need isolation.level=read_committed",

@@ -13,7 +13,8 @@ MUST_CHECK bool config_topics_check_patterns(const struct config *config, struct
 /* ledger.topic fits the other settings (K1, the topic; K12, the mode). */
 MUST_CHECK bool config_topics_check_ledger(const struct config *config, struct err *err);
 
-/* ERR_SETTINGS: the job has ledger.topic, and may not write to other topics in its mode. */
+/* ERR_SETTINGS with the cause EINVAL: the job has ledger.topic, and may not write to other topics
+ * in its mode. */
 MUST_CHECK bool config_topics_check_sending(const struct config *config, struct err *err);
 
 #endif

@@ -78,7 +78,7 @@ struct field_type {
      * integer, and null can be 0 or "". */
     bool has_lost_logical_types;
     /* Of a whole record that is a union, and so FIELD_ANY: the type of this record's branch; else
-     * NULL. Borrowed. Releases up to 0.7 didn't know it, so only new tables use it. */
+     * NULL. Borrowed. Only tables of --append use it. */
     const struct field_type *branch;
     /* Of a union of Avro, and so FIELD_ANY: for avro_union_fields; else NULL. Borrowed. */
     const struct avro_type *avro_union;

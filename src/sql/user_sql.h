@@ -27,7 +27,7 @@ struct user_sql_text {
 
 /* Runs the CREATE statements, in a transaction of its own, and prepares the others. Tables that are
  * there get the columns that the text has in addition, with an event. ERR_SETTINGS: a mistake in
- * the text, with file and line; nothing has changed then. */
+ * the text, with file and line; nothing has changed then. A syntax error has the cause EINVAL. */
 MUST_CHECK bool user_sql_open(struct ledger *ledger, const struct user_sql_text *text,
                               int64_t wall_ms, struct user_sql **sql_out, struct err *err);
 

@@ -4,6 +4,7 @@
 #include "formats/framing.h"
 #include "formats/json_reader.h"
 
+#include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -76,18 +77,20 @@ bool user_sql_error(const struct user_sql *sql, enum err_kind kind, struct sql_p
 {
     sqlite3 *db = sql->ledger->db;
     const char *words = sql->refusal[0] != '\0' ? sql->refusal : sqlite3_errmsg(db);
+    /* SQLite has one code for a typo and for a missing table. Only its message differs. */
+    int cause = strstr(words, "syntax error") != NULL ? EINVAL : sqlite3_extended_errcode(db);
     int offset = sqlite3_error_offset(db);
     const char *hidden;
     const char *hint;
     char *shown;
 
     if (statement.at == NULL) {
-        return err_set(err, kind, sqlite3_extended_errcode(db), "output.table: %s", words);
+        return err_set(err, kind, cause, "output.table: %s", words);
     }
     hidden = kind == ERR_SETTINGS ? sql_hidden(statement) : NULL;
     hint = hidden != NULL ? hidden : hint_for(sql, words);
     shown = sql_line(statement);
-    err_set(err, kind, sqlite3_extended_errcode(db), "%s:%d: %s%s%s%s (%.*s%s)", sql->file,
+    err_set(err, kind, cause, "%s:%d: %s%s%s%s (%.*s%s)", sql->file,
             sql_line_of(sql->text, statement.at + (offset > 0 ? offset : 0)), words,
             *hint == '\0' ? "" : "; ", hint,
             hidden != NULL ? " is among its blanks: write an ordinary space" : "",

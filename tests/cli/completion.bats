@@ -35,10 +35,10 @@ options_of() { "$@" --help | grep -oE '^ +(-., )? *--[a-z-]+=?' | grep -oE -- '-
 }
 
 @test "values are offered where --help names them, also after a '='" {
-    [ "$(offered oncesink-recover resolve x.db x.conf --assume '' | xargs)" = 'delivered missing' ]
-    [ "$(offered oncesink-recover resolve x.db x.conf -a d)" = delivered ]
-    [ "$(offered oncesink-recover resolve x.db x.conf --assume = | xargs)" = 'delivered missing' ]
-    [ "$(offered oncesink-recover resolve x.db x.conf --assume = m)" = missing ]
+    [ "$(offered oncesink-recover resolve x.conf --assume '' | xargs)" = 'delivered missing' ]
+    [ "$(offered oncesink-recover resolve x.conf -a d)" = delivered ]
+    [ "$(offered oncesink-recover resolve x.conf --assume = | xargs)" = 'delivered missing' ]
+    [ "$(offered oncesink-recover resolve x.conf --assume = m)" = missing ]
     [ "$(offered oncesinkd --set = job.)" = job.name= ]
     [ "$(offered oncesink-simulate run -X job.)" = job.name= ]
 }

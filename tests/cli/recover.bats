@@ -254,15 +254,17 @@ sys.stdin.read()"; }
     exec {flock_it[1]}>&-
 }
 
-@test "a ledger before the settings stands for ledger.path" {
+@test "a ledger of another job is refused, and none is written over" {
     make_ledger job.db
-    printf '%s\n' "job.name = others" "bootstrap.servers = 127.0.0.1:1" "input.topics = a" "ledger.path = nowhere.db" >job.conf
+    printf '%s\n' "job.name = others" "bootstrap.servers = 127.0.0.1:1" "input.topics = a" "ledger.path = job.db" >job.conf
     for command in resolve reconcile; do
-        run_it $command job.db job.conf
+        run_it $command job.conf
         [ "$status" -eq 78 ]
         [[ $complaints == *"ledger job.db: belongs to the job 'orders'"* ]]
     done
-    run_it rebuild job.db job.conf
+    run_it reconcile job.db job.conf
+    [[ $status -eq 64 && $complaints == *"'job.conf' is one argument too many"* ]]
+    run_it rebuild job.conf
     [ "$status" -eq 64 ]
     [[ $complaints == *"job.db is there, and nothing is written over"* ]]
 }
@@ -470,9 +472,4 @@ pasted() {
     [[ $output == *"oncesinkd --init $(pwd -P)/..2026_01_01/job.conf,"* ]]
     run_it verify theirs.db
     [[ $complaints == *"oncesinkd --init FILE,"* ]]
-}
-
-@test "skip takes --t for --table, and -t for the topics" {
-    run_it skip -b 127.0.0.1:1 -t a --t b --rec 'a[0]:1' --rea x
-    [ "$status" -eq 65 ]
 }

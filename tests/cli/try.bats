@@ -493,33 +493,25 @@ FORMATS
     [[ ${lines[0]} == *'"key":"a\u0000b"'* ]] || [ "$(grep -c 'json_tree end a string there' complaints)" -eq 1 ]
 }
 
-@test "only a ledger of 0.2 is warned that a number beyond 64 bits is a text" {
+@test "a number beyond 64 bits is a text with all its digits" {
     echo "INSERT INTO output (key, value) SELECT value ->> 'a', CAST(value ->> 'a' AS REAL) < 0 FROM batch" >p.sql
-    printf '{"payload":{"a":%s}}\n' -1 -18446744073709551615 -18446744073709551614 >sample
-    for schema in 12 19 ""; do
-        rm -f orders.db*
-        make_ledger orders.db $schema
-        run_it --try
-        [[ ${lines[1]} == *'"key":"-18446744073709551615","payload":"1"}' ]]
-        [ "$(grep -c 'warning: .*CAST(… AS REAL)' complaints)" -eq $((schema == 12)) ]
-    done
+    echo '{"payload":{"a":-18446744073709551615}}' >sample
+    run_it --try
+    [[ $output == *'"key":"-18446744073709551615","payload":"1"}' ]]
 }
 
-@test "SQL in Windows-1252 goes on with a ledger that comes from 0.2" {
-    printf "INSERT INTO output (value) SELECT hex('Gr\xf6\xdfe') FROM batch" >p.sql
+@test "SQL in Windows-1252 is refused with an old ledger, too, whose table keeps such a default" {
+    create=$(printf "CREATE TABLE t (n, word DEFAULT 'Gr\xf6\xdfe');")
+    insert="INSERT INTO t (n) SELECT 1 FROM batch; INSERT INTO output (value) SELECT hex(word) FROM t"
     echo '{"payload":""}' >sample
-    make_ledger orders.db 19
-    run_it --try
+    make_ledger orders.db 12
+    sqlite3 orders.db "$create"
+    echo "$create $insert" >p.sql
+    run_it --init
     [[ $status -eq 78 && $complaints == *"p.sql:1: a string that isn't UTF-8"* ]]
-    sqlite3 orders.db 'UPDATE oncesink_ledger SET upgraded_from = 12'
-    for _ in "0.3 has opened it" "0.2 has left it"; do
-        run_it --try
-        [[ $output == *'"payload":"4772F6DF65"}' && $complaints == *"warning: p.sql:1: a string that isn't UTF-8"* ]]
-        run_it --init
-        [ "$status" -eq 0 ]
-        rm orders.db*
-        make_ledger orders.db 12
-    done
+    echo "$insert" >p.sql
+    run_it --try
+    [[ $output == *'"payload":"4772F6DF65"}'* ]]
 }
 
 @test "a table named batch_changes goes on, and output.table makes no new one" {

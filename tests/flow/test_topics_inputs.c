@@ -88,26 +88,23 @@ static int64_t begins_at(const struct starting *job, const char *topic)
     return input->next_offset;
 }
 
-static void a_topic_that_is_added_begins_where_the_ledgers_release_began_it(void **state)
+static void a_topic_that_is_added_begins_where_auto_offset_reset_says(void **state)
 {
-    (void)state;
-    for (int from_schema_3 = 0; from_schema_3 < 2; from_schema_3++) {
-        struct starting *job = new_job();
+    struct starting *job = new_job();
 
-        job->identity.from_schema_3 = from_schema_3 != 0;
-        take_up(job, 1);
-        assert_int_equal(begins_at(job, "first"), RECORDS);
-        take_up(job, 2);
-        assert_int_equal(begins_at(job, "first"), RECORDS);
-        assert_int_equal(begins_at(job, "second"), from_schema_3 ? 0 : RECORDS);
-        free_job(job);
-    }
+    (void)state;
+    take_up(job, 1);
+    assert_int_equal(begins_at(job, "first"), RECORDS);
+    take_up(job, 2);
+    assert_int_equal(begins_at(job, "first"), RECORDS);
+    assert_int_equal(begins_at(job, "second"), RECORDS);
+    free_job(job);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_topic_that_is_added_begins_where_the_ledgers_release_began_it),
+        cmocka_unit_test(a_topic_that_is_added_begins_where_auto_offset_reset_says),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

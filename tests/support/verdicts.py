@@ -41,7 +41,7 @@ class Verdicts:
         return {name: table.said[member] for name, table in self.tables.items() if table.said[member]}
 
     def compared(self):
-        return {name for name, result in self.where("result").items() if result != "not compared"}
+        return self.tables.keys() - self.where("why")
 
     def left_out(self):
         return self.where("columns_not_compared")

@@ -2,6 +2,7 @@
 #include "config_case.h"
 
 #include "config/config_renew.h"
+#include "config/config_table.h"
 #include "core/plan.h"
 #include "ledger/ledger.h"
 #include "runtime/runtime.h"
@@ -16,29 +17,24 @@ static void only_a_batch_that_its_size_has_cut_is_followed_at_once(void **state)
         const char *settings;
         enum limited_by limited;
         bool at_once;
-        bool at_once_from_schema_3; /* batch.max.records was a brake then */
     } CASES[] = {
-        {"", LIMITED_RECORDS, true, true},
-        {"", LIMITED_MEMORY, true, true},
-        {"", LIMITED_NONE, false, false},
-        {RECORDS, LIMITED_RECORDS, true, false},
-        {RECORDS, LIMITED_MEMORY, true, true},
-        {CAP, LIMITED_CAP, false, false},
-        {CAP RECORDS, LIMITED_RECORDS, false, false},
-        {CAP, LIMITED_MEMORY, false, false},
-        {BACKPRESSURE, LIMITED_RECORDS, false, false},
+        {"", LIMITED_RECORDS, true},
+        {"", LIMITED_MEMORY, true},
+        {"", LIMITED_NONE, false},
+        {RECORDS, LIMITED_RECORDS, true},
+        {RECORDS, LIMITED_MEMORY, true},
+        {CAP, LIMITED_CAP, false},
+        {CAP RECORDS, LIMITED_RECORDS, false},
+        {CAP, LIMITED_MEMORY, false},
+        {BACKPRESSURE, LIMITED_RECORDS, false},
     };
 
     (void)state;
     for (size_t i = 0; i < sizeof(CASES) / sizeof(*CASES); i++) {
         struct config *config = config_case_good(CASES[i].settings);
-        struct ledger_identity identity = {.batch = 7};
-        struct runtime runtime = {.config = config, .identity = &identity};
+        struct runtime runtime = {.config = config};
 
         assert_int_equal(plan_next_at_once(&runtime, CASES[i].limited), CASES[i].at_once);
-        identity.from_schema_3 = true;
-        assert_int_equal(plan_next_at_once(&runtime, CASES[i].limited),
-                         CASES[i].at_once_from_schema_3);
         config_free(config);
     }
 }
@@ -82,15 +78,13 @@ static void a_default_that_is_written_out_counts_as_set(void **state)
 {
     struct config *config = config_case_good("");
     struct config *fresh = config_case_good("batch.max.records = 1000000\n");
-    const struct ledger_identity identity = {.from_schema_3 = true};
-    struct runtime runtime = {.config = config, .identity = &identity};
     bool login;
 
     (void)state;
-    assert_true(plan_next_at_once(&runtime, LIMITED_RECORDS));
+    assert_false(config_row_is_set(config, "batch.max.records"));
     config_renew(config, fresh, &login);
     config_free(fresh);
-    assert_false(plan_next_at_once(&runtime, LIMITED_RECORDS));
+    assert_true(config_row_is_set(config, "batch.max.records"));
     config_free(config);
 }
 

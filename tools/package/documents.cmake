@@ -5,8 +5,7 @@ string(TIMESTAMP now "%a, %d %b %Y %H:%M:%S +0000" UTC)
 file(WRITE ${share}/doc/oncesink/changelog
 "oncesink (${CPACK_PACKAGE_VERSION}) unstable; urgency=medium
 
-  * CHANGELOG.md in this folder tells what is new.
-  * oncesink-upgrade(7) tells what differs from earlier releases.
+  * CHANGELOG.md in this folder tells what is new, and how to upgrade.
 
  -- ${CPACK_PACKAGE_CONTACT}  ${now}
 ")

@@ -116,8 +116,7 @@ static _Noreturn void run_as(const char *job, int argc, char **argv,
     memcpy(all, begin, sizeof(begin));
     for (int i = 1; i < argc; i++) {
         /* the service has another working directory */
-        bool is_path = argv[i] == line->file || argv[i] == line->copy || argv[i] == line->ledger ||
-                       argv[i] == line->metrics;
+        bool is_path = argv[i] == line->file || argv[i] == line->copy || argv[i] == line->metrics;
         char *path = is_path ? command_line_absolute(argv[i]) : NULL;
 
         all[count + (size_t)i - 1] = escape(is_path ? path : argv[i]);

@@ -215,8 +215,7 @@ static bool lacks_oldest(const struct replay *replay, size_t output)
     return false;
 }
 
-/* The ledger has records in both the old topic and the new one: an earlier release has missed the
- * loss. */
+/* The ledger has records in both the old topic and the new one: the job has missed the loss. */
 static bool has_both_topics(const struct survey_partition *output)
 {
     return output->is_other && losses_had_records(output) &&

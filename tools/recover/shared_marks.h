@@ -1,6 +1,5 @@
 /* A shared job's offsets are in its group, so a person's decisions go there, and need no ledger.
- * They are the marks that members write themselves, which earlier releases can read. Main
- * thread. */
+ * They are the marks that members write themselves. Main thread. */
 #ifndef SHARED_MARKS_H
 #define SHARED_MARKS_H
 

@@ -59,7 +59,7 @@ bool database_list_tables(struct database *database, char **json_out, struct err
 }
 
 /* Once, at the start. The job's row names the tables of quiet topics, too, so that another job's
- * truncate is refused. Releases before 0.6 have named none. */
+ * truncate is refused. */
 static bool database_note_tables(struct database *database, struct err *err)
 {
     const struct job *job = database->job;

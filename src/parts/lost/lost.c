@@ -229,8 +229,8 @@ static bool are_logs_empty(const struct listed_offset *ends, size_t count, const
     return true;
 }
 
-/* A decision of 0.6 gave today's id only to the rows that had records. Its replay may have sent the
- * batch's records to those partitions. */
+/* A stored decision may have given the new id only to the rows that had records. Its replay may
+ * have sent the batch's records to those partitions. */
 static bool is_partly_decided(const struct topics *topics, const struct ledger_outputs *rows,
                               const char *topic)
 {

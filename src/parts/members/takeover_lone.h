@@ -1,5 +1,5 @@
 /* Taking the job over from another process (G2, ending the last owner's transaction): from a *lone*
- * one, which is an old version or has no group.share, and from a member. Main thread. */
+ * one, which has no group.share, and from a member. Main thread. */
 #ifndef TAKEOVER_LONE_H
 #define TAKEOVER_LONE_H
 

@@ -9,7 +9,8 @@
 /* Asks for all topics of the inputs' cluster, and puts those that the patterns choose into
  * config->input_topics, after the named ones. The job's own outputs are left out (I5, the job's own
  * topics). A warning names each other topic that is. `ledger`: NULL = there is none. Does nothing
- * without a pattern. ERR_DECISION: they are too many, or as config_inputs_check_output. */
+ * without a pattern. ERR_DECISION: they are too many; the job has skipped some of them so far,
+ * and a person must decide; or as config_inputs_check_output. */
 MUST_CHECK bool patterns_find(struct config *config, rd_kafka_t *admin, struct ledger *ledger,
                               const struct patience *patience, struct err *err);
 

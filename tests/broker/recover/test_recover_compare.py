@@ -72,8 +72,8 @@ def test_types_and_the_settings_of_the_servers_change_nothing(drift):
     drift.topics("create_topics", topics={f"{drift.name}.public.{name}": {"partitions": 1} for name in pairs})
     drift.set()
     found = drift.ask("compare", code=0)
-    assert {name: (table["result"], table["key"], table["columns_not_compared"]) for name, table in found.items()} == {
-        name: ("equal", ["id"], None) for name in pairs}
+    assert {name: (table["why"], counts(table), table["key"], table["columns_not_compared"])
+            for name, table in found.items()} == {name: (None, (0, 0, 0), ["id"], None) for name in pairs}
     drift.copy.run("".join(f"UPDATE {name} SET doc = '1' WHERE id = '{pair[2]}'; DELETE FROM {name} WHERE id = '{pair[3]}';"
                            for name, pair in pairs.items()) + "INSERT INTO as_text VALUES ('A-7'), ('9223372036854775808'); "
                    "INSERT INTO token VALUES ('none'); INSERT INTO wider VALUES (5000000000); ALTER TYPE label RENAME VALUE 'paid' TO 'new'; "

@@ -23,8 +23,7 @@ def progress(job):
 
 
 def resolve(job, *arguments):
-    """With the ledger before the settings, as release 0.1 wanted it."""
-    return do("resolve", job.service.ledger, job.service.ledger, job.service.file, *arguments)
+    return do("resolve", job.service.ledger, job.service.file, *arguments)
 
 
 def test_what_is_left_tells_of_what_is_gone(new_job, topics):

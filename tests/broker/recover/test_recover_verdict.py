@@ -37,7 +37,7 @@ def test_a_dropped_copy_differs_until_its_source_is_dropped(drift):
     drift.create("gone", PLAIN, TWO)
     drift.run_job()
     drift.copy.run("DROP TABLE gone")
-    assert drift.ask("compare", code=2)["gone"]["result"] == "differs"
+    assert drift.ask("compare", code=2)["gone"]["verdict"] == "differs"
     drift.source.run("DROP TABLE gone")
     assert verdicts(drift, code=0) == {"t": "equal", "gone": "equal"}
 
@@ -150,7 +150,7 @@ def test_a_standby_proves_nothing_until_it_replays_a_new_commit(drift, logical_p
         standby.admin.await_rows("SELECT pg_get_wal_replay_pause_state()", [("paused",)])
         drift.source.run("INSERT INTO t VALUES (3, 'c')")
         assert verdicts(drift, code=3) == {"t": "unproven"}
-        assert drift.ask("compare", code=0)["t"]["result"] == "equal"
+        assert drift.ask("compare", code=0)["t"]["why"] is None
         comparing = drift.start("compare", "--strict", "--wait", 100)
         assert "a new commit" in comparing.stderr.readline()
         drift.source.run("DELETE FROM t WHERE id = 3")

@@ -95,7 +95,7 @@ def test_a_json_that_is_no_jsonb_is_judged(drift):
     drift.source.run(f"INSERT INTO own VALUES {good}, {bad}; INSERT INTO t VALUES {good}, {bad}")
     drift.copy.run(f"INSERT INTO own VALUES {good}, {bad}; INSERT INTO t VALUES {good}")
     found = drift.ask("compare", code=2)
-    assert (found["own"]["result"], counts(found["t"])) == ("equal", (5, 0, 0))
+    assert (found["own"]["why"], counts(found["own"]), counts(found["t"])) == (None, (0, 0, 0), (5, 0, 0))
 
 
 @pytest.mark.parametrize("encoding", ["UTF8", "LATIN1"])

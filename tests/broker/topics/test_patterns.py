@@ -179,17 +179,31 @@ def test_a_named_dead_letter_topic_of_a_found_input_is_read_with_a_warning(new_c
     assert case.service.log().count("reads what it writes") == warnings
 
 
-def test_a_job_of_an_earlier_release_keeps_its_inputs_and_names_the_others(new_case):
-    case = with_default_outputs(new_case, TABLES, sql=KEEP)
+def test_a_job_that_has_skipped_each_name_like_an_outputs_asks_once_before_it_reads_one(new_case):
+    case = with_default_outputs(new_case, [*TABLES, "log_out"], sql=KEEP)
     assert case.service.run("--init") == 0, case.service.log_tail()
     with contextlib.closing(sqlite3.connect(case.service.ledger)) as ledger, ledger:
         ledger.execute("INSERT INTO oncesink_state VALUES ('upgraded_from', '', '22', 0)")
+    assert case.service.run("--until-end") == 77
+    assert f"input.topics.exclude: '{case.name}-job_error', '{case.name}-log_out'\n" in case.service.log()
+    assert inputs_of(case) == []
+    case.service.settings["input.topics"] += f",{case.name}-job_error"
+    case.service.settings["input.topics.exclude"] = f"{case.name}-log_out"
     case.until_end()
-    assert case.rows("SELECT name FROM seen ORDER BY 1") == [("opt",), ("sync",)]
-    assert warned_of(case) == ["job_error", "opt_out", "sync_error"]
-    case.service.settings["input.topics"] += f",{case.name}-opt_out,{case.name}-sync_error"
+    assert inputs_of(case) == ["job_error", "opt", "sync"]
+    case.topics("create_topics", topics={f"{case.name}-later_out": {"partitions": 1}})
+    case.feed((None, "later_out"), topic="later_out")
     case.until_end()
-    assert len(case.rows("SELECT name FROM seen")) == 4 and warned_of(case) == ["job_error"]
+    assert inputs_of(case) == ["job_error", "later_out", "opt", "sync"]
+
+
+def test_an_input_stays_when_a_topic_appears_whose_output_it_could_be(new_case):
+    case = with_default_outputs(new_case, ["job_error"], **POD, **{"output.topic": "all-of-them"})
+    case.until_end()
+    case.topics("create_topics", topics={f"{case.name}-job": {"partitions": 1}})
+    lose_ledger(case.service)
+    case.until_end()
+    assert (inputs_of(case), warned_of(case)) == (["job", "job_error"], [])
 
 
 def test_an_input_that_went_while_the_job_was_stopped_is_named(new_case, topics):
