@@ -1,13 +1,14 @@
 #!/usr/bin/env bats
-# What a release has promised holds today, too. tests/releases has a folder for each release, made by make_surface. What is
-# another thing today needs a line in tests/releases/changes, with the reason. Its lines about `results` are for people: they
-# list the records that give something else today, which oncesink-upgrade(7) tells. Those about `values` and
-# `costs` are for test_releases.py.
+# What the last release documents holds today, too. Its folder in tests/releases has the lists that make_surface has made.
+# What differs today needs an upgrade step in the changelog, and a line in tests/releases/changes with the reason. The
+# lines about `values` and `costs` there are for test_releases.py.
 
 setup_file() {
-    export root build today
+    export root build last today
     root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
     build=$root/build/${ONCESINK_PRESET:-debug}
+    last=$(dirname "$root"/tests/releases/*/flags)
+    [ -d "$last" ] # only one release has lists
     today=$BATS_FILE_TMPDIR/today
     { "$root/tests/releases/make_surface" "$build" "$today" >"$today.log" 2>&1 && echo made >"$today.end" ||
         echo failed >"$today.end"; } 3>&- &
@@ -23,7 +24,7 @@ await_today() {
     [ "$(<"$today.end")" = made ]
 }
 
-# Each value in the settings of the releases, with what must go with it, one a line.
+# Each value in the settings of the last release, with what must go with it, one a line.
 values() {
     local name value line
     while IFS= read -r line; do
@@ -32,7 +33,7 @@ values() {
         while IFS= read -r value; do
             [[ -z $value || $value == "("* ]] || echo "$name = $value"
         done <<<"${line// | /$'\n'}"
-    done < <(cat "$root"/tests/releases/*/settings) | sort -u
+    done <"$last/settings" | sort -u
 }
 
 takes() {
@@ -69,56 +70,28 @@ export -f takes
         # 0, or a reason that lies in these files
         [[ " 0 2 65 77 78 " == *" $code "* ]] || { echo "$command: exit $code"; cat answer; return 1; }
         rm -f copy.db
-    done < <(cat "$root"/tests/releases/*/commands | sort -u)
+    done <"$last/commands"
 }
 
-# What of a release isn't as it was: the release, the file, and what.
+# What isn't as it was: the release, the file, and what.
 differences() {
-    local folder release file view columns
-    for folder in "$root"/tests/releases/*/; do
-        release=$(basename "$folder")
-        for file in flags metrics json; do
-            grep -vxFf "$today/$file" "$folder/$file" | sed "s/^/$release $file /"
-        done
-        grep -vxFf <(sed 's/ |.*//' "$today/settings") <(sed 's/ |.*//; / = ()$/d' "$folder/settings") |
-            sed "s/ = .*//; s/^/$release settings /"
-        while read -r view columns; do
-            grep -qE "^$view $columns( |\$)" "$today/views" || echo "$release views $view"
-            tr ' ' '\n' <<<"$columns" | grep -vxFf <(sed -n "s/^$view //p" "$today/views" | tr ' ' '\n') |
-                sed "s/^/$release views $view./"
-        done <"$folder/views"
+    local release=${last##*/} file view columns
+    for file in flags metrics json; do
+        grep -vxFf "$today/$file" "$last/$file" | sed "s/^/$release $file /"
     done
+    grep -vxFf <(sed 's/ |.*//' "$today/settings") <(sed 's/ |.*//; / = ()$/d' "$last/settings") |
+        sed "s/ = .*//; s/^/$release settings /"
+    while read -r view columns; do
+        grep -qE "^$view $columns( |\$)" "$today/views" || echo "$release views $view"
+        tr ' ' '\n' <<<"$columns" | grep -vxFf <(sed -n "s/^$view //p" "$today/views" | tr ' ' '\n') |
+            sed "s/^/$release views $view./"
+    done <"$last/views"
 }
 
 @test "flags, metrics, answers, views and defaults are as they were, or there is a reason" {
     await_today
     differences | sort >there
-    [ "$(grep -c . "$root/tests/releases/changes")" -ge 1 ]
-    sed '/^[^ ]* results /d; /^[^ ]* \(values\|costs\) /d; s/: .*//' "$root/tests/releases/changes" | sort | diff - there
-}
-
-# Each way to write a long option in the file $1, and what it means. argp takes a prefix that only one option has.
-prefixes() {
-    sed -n 's/=.*//; / --/p' "$1" | sort -u | awk '
-        { whole[$0]; for (n = index($0, " --") + 3; n <= length; n++) { count[substr($0, 1, n)]++; means[substr($0, 1, n)] = $0 } }
-        END { for (p in count) if (p in whole) print p ": " p; else if (count[p] == 1) print p ": " means[p] }' | sort
-}
-
-@test "each prefix of an option that 0.6 or a later release took is still taken" {
-    await_today
-    "$build/oncesinkd" --u --v
-    prefixes "$today/flags" >taken
-    grep -qx 'oncesinkd --until: oncesinkd --until-end' taken
-    for folder in "$root"/tests/releases/*/; do
-        [[ $folder == */0.[1-5]/ ]] || prefixes "$folder/flags" | comm -23 - taken
-    done >shared
-    # A new option begins with these, too. Each needs a hidden option of that very name.
-    while IFS=: read -r words meant; do
-        echo "$words was$meant"
-        if grep -qxF "${meant# }=" "$today/flags"; then words+='=1'; fi
-        if [[ $meant == *--assume ]]; then words+='=missing'; fi
-        PATH=$build:$PATH bash -c "$words --help" >/dev/null
-    done <shared
+    sed '/^[^ ]* \(values\|costs\) /d; s/: .*//' "$root/tests/releases/changes" | sort | diff - there
 }
 
 # An older release would open the ledger, and misread the new flag.

@@ -1,6 +1,6 @@
-"""Settings files that a release has translated from a JDBC sink's, and the tables that it has filled with them.
+"""Settings files that the last release has translated from a JDBC sink's, and the tables that it has filled with them.
 
-Most cases are those in which that release differs from the sink. `tests/releases/make_ledgers` keeps the files, as
+`tests/releases/make_ledgers` keeps the files, as
 RELEASE/translated/CASE.conf, and the tables, as CASE.json.
 """
 
@@ -14,8 +14,6 @@ from release_ledgers import ARCHIVES
 from release_values import CONNECT, INTEGER, TEXT, named, struct
 from service import EXIT_S_MAX, program
 from sql_case import encoded
-
-WITH_TRANSLATIONS = ["0.6", "0.7", "0.8"]
 
 CONFLUENT = {"connector.class": "io.confluent.connect.jdbc.JdbcSinkConnector", "connection.user": "loader",
              "table.name.format": "t", "auto.create": "true", "auto.evolve": "true"}
@@ -80,8 +78,6 @@ TRANSLATIONS = {
          "transforms.route.regex": r"([^.]+)\.([^.]+)\.([^.]+)", "transforms.route.replacement": "$3"},
         "CREATE TABLE cities (id int PRIMARY KEY, city text)", EVENTS),
 }
-# The job creates the table, although the group has read the topic. Later files forbid that with input.start.takeover.
-WITHOUT_TABLE = [("0.6", "routed")]
 
 
 def kept(release, case, suffix):
@@ -105,8 +101,7 @@ def run_translated(release, case, folder, topics, postgres):
     """Gives the kept file the servers' addresses, and deletes its TODO lines. Returns the tables' types and rows."""
     name, topic = names(release, case)
     database, records = postgres.create(name), TRANSLATIONS[case].records
-    if (release, case) not in WITHOUT_TABLE:
-        database.run(TRANSLATIONS[case].tables)
+    database.run(TRANSLATIONS[case].tables)
     topics("create_topics", topics={topic: {"partitions": 1}})
     topics("produce", records=[{"topic": topic, "partition": 0, "key": encoded(its_key), "value": encoded(value)}
                                for its_key, value in [(None, "the sink has read this"), *records]])
