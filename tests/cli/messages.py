@@ -33,8 +33,7 @@ UNLISTED = {
         "the first batch of this new ledger", "gives them a cap", "reads what it writes",
     ],
     "has its whole fix: what to write in the SQL or the sample": [
-        "a string that isn't UTF-8", "Write an ordinary space", "finds nothing", "more than 64 bits",
-        "U+0000", "has no such field",
+        "Write an ordinary space", "finds nothing", "U+0000", "has no such field",
     ],
 }
 

@@ -30,12 +30,11 @@ enum {
     TAKES_TARGET = 128, /* one of --to-batch, --to, --to-time and --to-cut */
     TAKES_GROUP = 256,  /* must be there */
     TAKES_LAST_COPIED = 512,
-    TAKES_LEDGER = 1024,   /* before the settings: it stands for ledger.path then */
-    TAKES_RECORDS = 2048,  /* --record, which may be given again, and --assume */
-    TAKES_TABLES = 4096,   /* --table, --wait, --force, --metrics and --strict */
-    TAKES_REPAIR = 8192,   /* --delete and --watch */
-    TAKES_JUMP = 16384,    /* in place of a record: --to, or --to-time or --to-end with --input */
-    TAKES_CONNECT = 32768, /* must be there */
+    TAKES_RECORDS = 1024,  /* --record, which may be given again, and --assume */
+    TAKES_TABLES = 2048,   /* --table, --wait, --force, --metrics and --strict */
+    TAKES_REPAIR = 4096,   /* --delete and --watch */
+    TAKES_JUMP = 8192,     /* in place of a record: --to, or --to-time or --to-end with --input */
+    TAKES_CONNECT = 16384, /* must be there */
 };
 
 /* What a command does with the job's ledger. */
@@ -63,7 +62,6 @@ struct command_line {
     const char *file;          /* the job's settings; or its ledger, where no broker is needed */
     struct config_flags flags; /* with all three, `file` may be NULL */
     const char *copy;
-    const char *ledger;                              /* NULL = where the settings say */
     const char *settings[COMMAND_LINE_SETTINGS_MAX]; /* --set: NAME=VALUE */
     size_t setting_count;
     bool json;

@@ -5,9 +5,7 @@
  *
  *     KEY                   the schema itself
  *     KEY reference NAME    each reference. Schemas share none, so that none changes another's.
- *     KEY descriptor        of Protobuf, where the text isn't enough
- *
- * Earlier versions kept a reference under its own question, subjects/money/versions/1. */
+ *     KEY descriptor        of Protobuf, where the text isn't enough */
 #include "parts/serde/registry_schema.h"
 
 #include "base/log.h"
@@ -189,13 +187,13 @@ static struct bytes subject_context(const char *subject)
     return (struct bytes){.at = subject, .size = end + 1 - subject};
 }
 
-static char *reference_path(const struct reference *reference, struct bytes context,
-                            const char *query)
+/* Old records still need a version that was deleted since. */
+static char *reference_path(const struct reference *reference, struct bytes context)
 {
     char *subject = mem_print("%.*s%s", (int)context.size, context.at, reference->subject);
     char *escaped = registry_schema_escape(subject);
     char *path =
-        mem_print("subjects/%s/versions/%" PRId64 "%s", escaped, reference->version, query);
+        mem_print("subjects/%s/versions/%" PRId64 "?deleted=true", escaped, reference->version);
 
     free(escaped);
     free(subject);
@@ -216,8 +214,7 @@ static bool reference_get(const struct gathering *gathering, const struct refere
     bool ok;
 
     if (gathering->patience != NULL) {
-        /* Old records still need a version that was deleted since. */
-        path = reference_path(reference, context, "?deleted=true");
+        path = reference_path(reference, context);
         ok = registry_ask(registry, path, REGISTRY_USUAL, gathering->patience, answer_out, err);
         free(path);
         return ok;
@@ -225,11 +222,6 @@ static bool reference_get(const struct gathering *gathering, const struct refere
     path = reference_key(gathering->key, reference->name);
     ok = registry_recall(registry, path, answer_out, err);
     free(path);
-    if (ok && *answer_out == NULL) {
-        path = reference_path(reference, (struct bytes){.at = ""}, "");
-        ok = registry_recall(registry, path, answer_out, err);
-        free(path);
-    }
     return ok && (*answer_out != NULL || err_set(err, ERR_CONTENT, 0, "a reference wasn't kept"));
 }
 
