@@ -35,8 +35,8 @@
  * 0 writes, 1 deletes, t deletes all rows, m gives the row another key, and r deletes another row
  * first. A line with the other values comes before m and r. u0 is a write that should find its row.
  *
- * A section without \R comes from SQL, or from release 0.3. There the primary key identifies a row,
- * and beside oncesink_deletes a null means the default. */
+ * A section without \R comes from SQL, or from an older ledger. There the primary key identifies a
+ * row, and beside oncesink_deletes a null means the default. */
 #ifndef ROWS_H
 #define ROWS_H
 
@@ -93,8 +93,8 @@ struct rows_table {
     char *name;     /* as PostgreSQL reads it: with quotes where it needs them */
     char **columns; /* as they are */
     size_t column_count;
-    /* A rows_role for each column but the last. NULL: the rows are SQL's, or 0.3 has made
-     * them. Then the primary key tells a row, and beside ROWS_DELETES a null is the default. */
+    /* A rows_role for each column but the last. NULL: the section has no \R. Then the primary
+     * key identifies a row, and beside ROWS_DELETES a null is the default. */
     char *roles;
     enum rows_conflict conflict;
     uint64_t mapping_id;   /* of the mapping that has made the rows (table/stored_mapping.h) */

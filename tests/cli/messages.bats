@@ -29,3 +29,17 @@ END
         [[ $output == *"$words"* ]] || { echo "$words: $output"; return 1; }
     done
 }
+
+@test "a test that looks for a sentence that no program says is noticed" {
+    mkdir tests tools
+    cp -r "$root/src" .
+    cp -r "$root/tools/recover" tools
+    cat >tests/test_blind.py <<'END'
+assert "the ledger is dusty" not in done.complaint
+assert f"{count} records went up in smoke" in answer.text
+job.service.await_log(r"waiting \d+ s for better weather")
+assert "the ledger is stale" not in service.log() and "the table t is new and empty" in service.log()
+END
+    run /usr/bin/python3 "$root/tests/cli/messages.py" .
+    [ "$(grep -o '^test_blind.py:[0-9]*' <<<"$output" | sort | xargs)" = "$(echo test_blind.py:{1,2,3})" ]
+}

@@ -4,8 +4,11 @@
 
 A quote is code in a table's column "message"; `...` in it stands for a value. A new warning needs a
 quote, or an entry in UNLISTED. Each row of table/warning.c needs one message, and its quote.
+
+It also finds the sentences that Python's tests look for, and that no message has. See FOREIGN.
 """
 
+import ast
 import pathlib
 import re
 import sys
@@ -77,6 +80,16 @@ SHARED = {
     "has ..., which belongs to the value": 2, "U+0000": 2,
 }
 
+# Sentences that tests look for, and that other programs or the tests themselves write.
+FOREIGN = [
+    "ready to receive web requests",  # Prometheus
+    "still in queue or transit", "size too large",  # librdkafka
+    "reached maximum value", "invalid input syntax",  # PostgreSQL
+    "pass phrase", "Connection refused",  # OpenSSL, libc
+    "my programs", "oncesink secret repair", "a test's flood",  # the tests
+    "things have to be fixed",  # ours, with a value inside a word
+]
+
 STRING = r'"(?:\\.|[^"\\\n])*"'
 # Each log_line() counts, but for the line that tells of a settled batch.
 CALL = re.compile(
@@ -108,6 +121,47 @@ def says(text: str, quote: str) -> bool:
     return re.search(".*".join(map(re.escape, quote.split("..."))), text) is not None
 
 
+# In a Python test: what holds a program's words, and the calls that search it.
+OUTPUT = re.compile(r"\b(complaint|text|said|stderr|log|log_tail|await_log|refused)\b")
+SEARCH = re.compile(r"(await_log|\.count|^re\.\w+)$")
+# Plain words. A name, a number or a sign of a regular expression ends a sentence.
+WORD = r"[a-z]+(?:'[st])?"
+SENTENCE = re.compile(rf"(?<![\w'\\.-])[A-Z]?{WORD}(?: {WORD})+(?![\w'-]|\.[\w*])")
+
+
+def sought_in(file: pathlib.Path) -> Iterator[tuple[int, str, bool]]:
+    """Each sentence that a test looks for: its line, its words, and whether it must be absent."""
+    for node in ast.walk(ast.parse(file.read_text())):
+        if isinstance(node, ast.Compare) and isinstance(node.ops[0], (ast.In, ast.NotIn)):
+            sought, places, is_absent = node.left, node.comparators, isinstance(node.ops[0], ast.NotIn)
+        elif isinstance(node, ast.Call) and node.args and SEARCH.search(ast.unparse(node.func)):
+            sought, places, is_absent = node.args[0], [node.func, *node.args[1:]], False
+        else:
+            continue
+        if any(OUTPUT.search(ast.unparse(place)) for place in places):
+            for part in sought.values if isinstance(sought, ast.JoinedStr) else [sought]:
+                if isinstance(part, ast.Constant) and isinstance(part.value, str):
+                    yield from ((node.lineno, words, is_absent) for words in SENTENCE.findall(part.value))
+
+
+def can_join(pieces: str, words: list[str]) -> bool:
+    """The words may run across a value, or across the end of a string. `pieces` has a | there."""
+    return " ".join(words) in pieces or any(
+        (" ".join(words[:at]) + "|" in pieces and can_join(pieces, words[at + 1:])) or
+        ("|" + " ".join(words[-at:]) in pieces and can_join(pieces, words[:-at - 1]))
+        for at in range(1 if len(words) == 2 else 2, len(words)))
+
+
+def faults_of_tests(top: pathlib.Path, texts: str) -> Iterator[str]:
+    """A check for an absent sentence never fails by itself, so its words must stand in one string."""
+    texts += "".join(file.read_text() for kind in ("*.sql", "*.py") for file in (top / "src").rglob(kind))
+    pieces = re.sub(r"[^\w%\n]*(%[-.*\d]*[a-z]+|\n)[^\w%\n]*", "|", texts)
+    for file in sorted((top / "tests").rglob("*.py")):
+        for line, words, is_absent in sought_in(file):
+            if words not in FOREIGN and not (words in texts or not is_absent and can_join(pieces, words.split())):
+                yield f"{file.name}:{line}: no message says: {words}"
+
+
 def table_of(top: pathlib.Path) -> dict[str, str | None]:
     """The rows of table/warning.c, each with its name; None: it has no metric."""
     rows = re.findall(r'\[(WARN_\w+)\] = \{"(.*?)",\s+WARNING_(\w+)_METRIC', (top / "src/table/warning.c").read_text())
@@ -130,6 +184,8 @@ def faults(top: pathlib.Path) -> Iterator[str]:
                   *(words for group in RELAYED.values() for words in group if words)]:
         if not says(texts, quote):
             yield f"no message says: {quote}"
+
+    yield from faults_of_tests(top, texts)
 
     for file, code in sources.items():
         for arguments in CALL.findall(code):

@@ -108,7 +108,7 @@ def test_each_way_back_names_the_records_that_have_expired(new_case, database, t
     topics("delete_records", before={topic: {0: 3} for topic in story.case.inputs})
     assert "can't go back" in recover("rewind", story.service.file, "--to-batch", 2).text
     for said in recover("mend", story.service.file), do("reconcile", story.service.ledger, story.service.file):
-        assert re.search("from offset 1 to 2, .* accept-loss", said.complaint) and "there once" not in said.text, said
+        assert re.search("from offset 1 to 2, .* accept-loss", said.complaint), said
     do("accept-loss", story.service.ledger, story.service.file)
     story.assert_goes_on_to(1)
 

@@ -184,7 +184,7 @@ def test_a_new_column_has_no_default_and_says_so(new_job, database):
     job = new_job("id int", INSERTS | JDBC | CREATES, [typed(id=1, n=5, tier=7, card=4)])
     job.until_end()
     assert rows(database) == "(1,5,7)"
-    assert "new column tier is NULL in the older rows" in job.service.log() and "new column n " not in job.service.log()
+    assert "new column tier is NULL in the older rows" in job.service.log() and job.service.log().count("new column") == 1
 
 
 @pytest.mark.parametrize("settings, records, wanted", [

@@ -1,6 +1,7 @@
 """Inputs that regular expressions find, and outputs that are made like them, on a real Kafka."""
 
 import contextlib
+import pathlib
 import re
 import sqlite3
 import time
@@ -181,9 +182,12 @@ def test_a_named_dead_letter_topic_of_a_found_input_is_read_with_a_warning(new_c
 
 def test_a_job_that_has_skipped_each_name_like_an_outputs_asks_once_before_it_reads_one(new_case):
     case = with_default_outputs(new_case, [*TABLES, "log_out"], sql=KEEP)
-    assert case.service.run("--init") == 0, case.service.log_tail()
     with contextlib.closing(sqlite3.connect(case.service.ledger)) as ledger, ledger:
-        ledger.execute("INSERT INTO oncesink_state VALUES ('upgraded_from', '', '22', 0)")
+        for step in sorted((pathlib.Path(__file__).parents[3] / "schema").glob("*.sql"))[:22]:
+            ledger.executescript(step.read_text())
+        ledger.executescript(f"PRAGMA application_id = {0x4f4e4345}; PRAGMA user_version = 22; PRAGMA journal_mode = WAL")
+        ledger.execute("INSERT INTO oncesink_ledger (id, uuid, job, created_wall_ms) VALUES (1, ?, ?, 1)",
+                       [32 * "a", case.service.settings["job.name"]])
     assert case.service.run("--until-end") == 77
     assert f"input.topics.exclude: '{case.name}-job_error', '{case.name}-log_out'\n" in case.service.log()
     assert inputs_of(case) == []
