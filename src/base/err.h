@@ -23,7 +23,9 @@ enum err_kind {
     /* the ledger is damaged, isn't a ledger, is of a newer version, or its file can't be used */
     ERR_LEDGER,
     ERR_LEDGER_FULL, /* the ledger's disk is full: wait, then try again */
-    ERR_LOCKED,      /* another process owns the ledger, or ledger.topic is no longer ours */
+    ERR_LEDGER_BUSY, /* the ledger is in use, and this call doesn't wait for it */
+    ERR_LOCKED,      /* this process can't begin, as another one has the ledger or the job */
+    ERR_RESTART,     /* this process can't go on with ledger.topic; its next start can */
     ERR_TEMPORARY,   /* a broker is away, slow or not ready yet: try again */
     /* whether some records arrived is unknown (R2, replacing a producer) */
     ERR_PRODUCER,

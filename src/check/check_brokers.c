@@ -73,14 +73,12 @@ static bool uses_errors(const struct config *config)
     return config->on_bad_record == ON_BAD_RECORD_SET_ASIDE;
 }
 
-/* The ledger knows outputs that no longer have the form of the settings, and the codec. */
+/* The ledger knows outputs that no longer have the form of the settings. */
 static bool find_topics(struct check *check, struct config *config, struct err *err)
 {
     struct ledger *ledger = check_open_ledger(config);
     bool ok;
 
-    snprintf(check->codec, sizeof(check->codec), "%s",
-             ledger == NULL ? "lz4" : ledger_identity(ledger)->codec);
     ok = patterns_find(config, check->admin[SIDE_INPUTS], ledger, &check->patience, err);
     ledger_close(ledger);
     if (ok && config->input_topics.count == 0) {
@@ -154,7 +152,7 @@ static void check_rights(struct check *check, enum side side, const struct topic
     }
 }
 
-/* How many records its log may have; notes the fullest partition. False: not told. */
+/* How many records its log may have. False: not told. */
 static bool count_records(struct check *check, const struct topic_info *info, int64_t *count_out)
 {
     size_t count = (size_t)info->partitions;
@@ -171,14 +169,9 @@ static bool count_records(struct check *check, const struct topic_info *info, in
          list_offsets_get(admin, OFFSET_LOG_END, ends, count, &check->patience, &err);
     *count_out = 0;
     for (size_t p = 0; ok && p < count; p++) {
-        int64_t offsets = ends[p].offset - starts[p].offset;
-
-        *count_out += offsets;
-        if (offsets > check->fullest_offsets) {
-            check->fullest = ends[p];
-            check->fullest_offsets = offsets;
-        }
+        *count_out += ends[p].offset - starts[p].offset;
     }
+    check->has_records |= *count_out > 0;
     free(starts);
     return ok;
 }
@@ -554,9 +547,6 @@ bool check_brokers(struct config *config, bool sends_rows, FILE *out, struct err
         }
         if (uses_errors(config)) {
             check_targets(&check, false, config->error_topic);
-        }
-        if (!config_stages_batches(config) || sends_rows) {
-            check_codec(&check);
         }
         if (config->group_share) {
             check_shared_ids(&check);

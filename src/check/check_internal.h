@@ -3,7 +3,6 @@
 #define CHECK_INTERNAL_H
 
 #include "config/config.h"
-#include "core/range_reader.h"
 #include "kafka/list_offsets.h"
 #include "kafka/topic_sides.h"
 #include "ledger/ledger.h"
@@ -23,9 +22,7 @@ struct check {
     struct patience patience;
     char *reach[SIDES];  /* for Kafka's tools (config_tools.h) */
     char *default_topic; /* of the rows that SQL sends; NULL = it sends none, or each names one */
-    char codec[CODEC_SIZE];              /* the ledger's, or that of a new one */
-    struct listed_offset fullest;        /* the end of the input partition with the most offsets, */
-    int64_t fullest_offsets;             /* … and how many it has; 0 = all are empty */
+    bool has_records;    /* some input partition isn't empty */
     bool has_shared_offsets;             /* the database of a shared job has some */
     struct ledger_topic_look topic_look; /* with ledger.topic */
     struct err topic_fault;              /* why a start would refuse that; ERR_NONE = it wouldn't */
@@ -48,19 +45,10 @@ void check_warn(struct check *check, const char *format, ...) __attribute__((for
 void check_fault(struct check *check, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* Gives `found` the records at the last `count` offsets before that end, until it returns false.
- * Whatever goes wrong leaves them fewer: other parts tell of missing
- * permissions. */
-void check_read_newest(const struct check *check, const struct listed_offset *end, int64_t count,
-                       range_reader_found found, void *arg);
-
 /* Notes in the target's `ddl` what the newest records of its first topic ask for. If its table
  * is there, it looks for a `near_miss` instead. */
 void check_sample_table(struct check *check, struct ledger *ledger, struct targets *targets,
                         struct target *target);
-
-/* What the outputs are compressed with, and what lz4 makes of the inputs' records. */
-void check_codec(struct check *check);
 
 /* Log-in, tables, permissions, and which batch it has. */
 void check_database(struct check *check);

@@ -180,7 +180,7 @@ static void check_first_start(struct check *check)
     const struct config *config = check->config;
 
     if (!config->group_share || !config_stages_batches(config) || config->database != NULL ||
-        check->fullest_offsets == 0) {
+        !check->has_records) {
         return;
     }
     check_warn(check,

@@ -2,14 +2,17 @@
 #include "check/check_internal.h"
 
 #include "base/log.h"
+#include "core/range_reader.h"
 #include "parts/stage/batch_load.h"
 #include "table/append.h"
 #include "table/near_miss.h"
 
 enum { SAMPLE_MS = 5000, TABLE_RECORDS = 100 };
 
-void check_read_newest(const struct check *check, const struct listed_offset *end, int64_t count,
-                       range_reader_found found, void *arg)
+/* Gives `found` the records at the last `count` offsets before that end, until it returns false.
+ * Whatever goes wrong leaves them fewer: other parts tell of missing permissions. */
+static void check_read_newest(const struct check *check, const struct listed_offset *end,
+                              int64_t count, range_reader_found found, void *arg)
 {
     const struct patience patience = {.timeout_ms = SAMPLE_MS};
     struct range_span span = {.topic = end->topic,

@@ -98,36 +98,10 @@ static void trial_close(struct trial *trial)
     buffer_deinit(&trial->line);
 }
 
-/* The SQL that output.table stands for, for whoever wants to go on from there. */
-static bool print_text(const struct trial *trial, FILE *out, struct err *err)
-{
-    char *text = NULL;
-    char *rest;
-    const char *line;
-    bool ok;
-
-    if (stored_mapping_id(trial->config) != 0 ||
-        trial->config->table.headers == TABLE_HEADERS_STORE) {
-        fputs("# No SQL is shown for output.table: it would ignore the job's mapping.\n", out);
-        return true;
-    }
-    ok = output_table_print_sql(trial->pipeline->table, &text, err);
-    rest = ok ? text : NULL;
-    while ((line = strsep(&rest, "\n")) != NULL && (rest != NULL || *line != '\0')) {
-        fprintf(out, "#| %s\n", line);
-    }
-    free(text);
-    return ok;
-}
-
-bool trial_check(const struct config *config, bool show_sql, FILE *out, bool *sends_rows_out,
-                 struct err *err)
+bool trial_check(const struct config *config, FILE *out, bool *sends_rows_out, struct err *err)
 {
     struct trial trial = {.config = config};
-    bool ok = trial_open(&trial, false, err) &&
-              ledger_scratch_print_events(trial.ledger, out, err) &&
-              (config->output_table == NULL || config->database != NULL || !show_sql ||
-               print_text(&trial, out, err));
+    bool ok = trial_open(&trial, false, err) && ledger_scratch_print_events(trial.ledger, out, err);
 
     *sends_rows_out = ok && pipeline_sends(trial.pipeline);
     trial_close(&trial);
@@ -320,7 +294,7 @@ static bool run_once(struct trial *trial, struct err *err)
         return false;
     }
     if (!pipeline_run(trial->config, trial->ledger, trial->pipeline, &trial->run, err) ||
-        serde_needs_schemas(trial->serde)) {
+        !batch_run_is_done(&trial->run, err) || serde_needs_schemas(trial->serde)) {
         ledger_rollback(trial->ledger);
         return false;
     }
@@ -357,7 +331,7 @@ static bool trial_mend(struct trial *trial, struct err *err)
         bad_records_set_aside(trial->config, trial->ledger, trial->pipeline, &trial->run, err)) {
         return true;
     }
-    if (!output_table_needs_ddl(trial->pipeline->table)) {
+    if (err->kind != ERR_NONE || trial->run.outcome != RUN_NEEDS_DDL) {
         return false;
     }
     return trial->config->database != NULL ? database_columns_assume_created(trial->pipeline, err)

@@ -7,11 +7,10 @@
 
 #include <stdio.h>
 
-/* Compiles the pipeline. On `out`, as comments: what a start would change in the ledger's tables,
- * and with `show_sql` what output.table stands for. *sends_rows_out: the SQL inserts into `output`.
- * ERR_SETTINGS: a mistake, with file and line. */
-MUST_CHECK bool trial_check(const struct config *config, bool show_sql, FILE *out,
-                            bool *sends_rows_out, struct err *err);
+/* Compiles the pipeline. On `out`, as comments: what a start would change in the ledger's tables.
+ * *sends_rows_out: the SQL inserts into `output`. ERR_SETTINGS: a mistake, with file and line. */
+MUST_CHECK bool trial_check(const struct config *config, FILE *out, bool *sends_rows_out,
+                            struct err *err);
 
 /* Runs it over records from `in`, in the form of `kcat -J`, and prints in the same form what it
  * sends; then the rows that have changed. The same records in the same tables give the same text,

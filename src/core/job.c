@@ -415,13 +415,12 @@ static bool conclude(struct job *job, bool ok, struct err *err)
                     identity->batch);
     }
     ledger_topic_explain(job->ledger_topic, err);
-    if (job->ledger_topic != NULL && err->kind == ERR_LOCKED) {
+    if (err->kind == ERR_RESTART) {
         return false; /* the topic would get no event */
     }
     if (err->kind == ERR_DECISION) {
         /* ledger_topic_explain waits only briefly for brokers, and may have missed a takeover. */
-        if (!note_end(job, EVENT_REFUSAL, err->text, &unnoted) && job->ledger_topic != NULL &&
-            unnoted.kind == ERR_LOCKED) {
+        if (!note_end(job, EVENT_REFUSAL, err->text, &unnoted) && unnoted.kind == ERR_RESTART) {
             *err = unnoted;
         }
     } else if (err->kind != ERR_LEDGER && err->kind != ERR_LEDGER_FULL) {

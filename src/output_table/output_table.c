@@ -498,7 +498,7 @@ bool table_run_take_some(struct table_run *table_run, size_t count_max, struct e
 }
 
 /* Ends the run after its last record. */
-static bool table_run_end(struct table_run *table_run, struct batch_run *run, struct err *err)
+static enum run_outcome table_run_end(struct table_run *table_run, struct batch_run *run)
 {
     const struct targets *targets = table_run->targets;
 
@@ -511,10 +511,10 @@ static bool table_run_end(struct table_run *table_run, struct batch_run *run, st
               aside_compare);
     }
     if (table_run->needs_ddl) {
-        return err_set(err, ERR_TEMPORARY, 0, "output.table: a table lacks what records need");
+        return table_run->ends != NULL ? RUN_NEEDS_EARLIER_END : RUN_NEEDS_DDL;
     }
     if (run->later != NULL && run->later->is_due) {
-        return err_set(err, ERR_TEMPORARY, 0, "output.table: later events must be read first");
+        return RUN_NEEDS_LATER_EVENTS;
     }
     fk_order_finish(&table_run->fk_order);
     targets_warn_of_entries(table_run->targets);
@@ -524,7 +524,7 @@ static bool table_run_end(struct table_run *table_run, struct batch_run *run, st
     for (size_t i = 0; i < targets->count; i++) {
         alter_warn(&targets->items[i]->alter, targets->items[i]->def, false);
     }
-    return true;
+    return RUN_DONE;
 }
 
 void output_table_free_run(struct output_table *table)
@@ -552,10 +552,9 @@ bool output_table_run(struct output_table *table, struct batch_run *run, struct 
     } else if (ok) {
         ok = table_run_take_some(table->run, SIZE_MAX, err);
     }
-    for (size_t i = 0; !ok && err->kind == ERR_DECISION && i < table->targets->count; i++) {
-        target_begin_run(table->targets->items[i]); /* the job stops, and runs no DDL first */
+    if (ok) {
+        run->outcome = table_run_end(table->run, run);
     }
-    ok = ok && table_run_end(table->run, run, err);
     free(table->ends);
     table->ends = table->run->ends;
     table->run->ends = NULL;
@@ -565,5 +564,5 @@ bool output_table_run(struct output_table *table, struct batch_run *run, struct 
 
 const size_t *output_table_batch_ends(const struct output_table *table)
 {
-    return table == NULL ? NULL : table->ends;
+    return table->ends;
 }

@@ -33,6 +33,14 @@ void batch_run_drop_asides(struct batch_run *run)
     run->asides = NULL;
 }
 
+bool batch_run_is_done(const struct batch_run *run, struct err *err)
+{
+    if (run->outcome != RUN_DONE) {
+        *err = (struct err){.kind = ERR_NONE};
+    }
+    return run->outcome == RUN_DONE;
+}
+
 void batch_run_begin(struct batch_run *run, const struct rows *shape)
 {
     assert(run->first <= run->limit);
@@ -45,6 +53,7 @@ void batch_run_begin(struct batch_run *run, const struct rows *shape)
             run->records->items[i].fate = RECORD_IN_BATCH;
         }
     }
+    run->outcome = RUN_DONE;
     run->rows_changed = 0;
     run->last = run->first;
 }

@@ -24,6 +24,15 @@ struct batch_aside {
     char *reason;  /* owned */
 };
 
+/* How a run without an error has ended. Except after RUN_DONE the caller rolls the run back, does
+ * what it needs, and repeats it. Only output.table has such needs. */
+enum run_outcome {
+    RUN_DONE,
+    RUN_NEEDS_DDL, /* tables or columns are missing, or too narrow: see each target's `needs_ddl` */
+    RUN_NEEDS_EARLIER_END,  /* a table's key changes: see output_table_batch_ends */
+    RUN_NEEDS_LATER_EVENTS, /* of a retry: see `later` */
+};
+
 struct batch_run {
     const struct batch *batch;
     struct records *records;    /* sorted */
@@ -57,6 +66,7 @@ struct batch_run {
     size_t aside_count;
     size_t forced;
 
+    enum run_outcome outcome;
     struct outbox *outbox; /* gets the output records, and the rows for the database */
     int64_t rows_changed;  /* in the user's tables */
     size_t last;       /* the record that a statement read last: if it failed, mostly the cause */
@@ -68,6 +78,10 @@ static inline bool batch_run_is_sample(const struct batch_run *run)
 {
     return run->lines != NULL;
 }
+
+/* For a caller that rolls back by returning false. False: the outcome isn't RUN_DONE, and `err` is
+ * ERR_NONE. */
+MUST_CHECK bool batch_run_is_done(const struct batch_run *run, struct err *err);
 
 /* Forgets what the last run has left: the outbox is empty, and each record is in the batch but the
  * forced ones. `shape`: the database's tables that the SQL inserts into. */

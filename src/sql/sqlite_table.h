@@ -71,9 +71,4 @@ MUST_CHECK bool sqlite_table_add(struct sqlite_tables *tables, const struct targ
                                  struct err *err);
 MUST_CHECK bool sqlite_tables_flush(struct sqlite_tables *tables, struct err *err);
 
-/* ---- sqlite_table_print.c ---- */
-
-/* As output_table_print_sql. */
-MUST_CHECK bool sqlite_tables_print(struct sqlite_tables *tables, char **text_out, struct err *err);
-
 #endif

@@ -66,10 +66,4 @@ MUST_CHECK bool sqlite_table_warn_of_spared(const struct sqlite_tables *tables,
                                             struct table_def *def, const struct row *row,
                                             struct err *err);
 
-/* True: the user's SQL has a CREATE TABLE for that table. */
-bool sqlite_table_is_in_text(const struct user_sql *sql, const char *table);
-
-/* A name for SQL, in quotes only if it needs them; the caller frees it. */
-char *sqlite_table_quote(const char *name);
-
 #endif

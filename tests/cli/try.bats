@@ -131,31 +131,18 @@ run_it() {
     [[ $output == *"p.sql can't be read: Permission denied; a service reads as the user oncesink,"*"/etc/oncesink"* ]]
 }
 
-@test "no SQL is printed that would ignore the mapping" {
-    echo 'CREATE TABLE shops (id INTEGER PRIMARY KEY, pin TEXT)' >p.sql
-    for setting in exclude=pin deletes=ignore upsert=ignore; do
-        run oncesinkd --check -X output.table=shops -X "output.table.$setting" job.conf
-        [ "$status" -eq 0 ]
-        [[ $output == *"No SQL is shown"* && $output != *'#|'* ]]
-    done
-}
-
-@test "the SQL that output.table stands for can go on as a pipeline" {
+@test "output.table names a record that doesn't fit, and takes only CREATE statements" {
     echo 'CREATE TABLE shops (id INTEGER PRIMARY KEY, city TEXT NOT NULL) STRICT;' >p.sql
     printf '{"key":"%s","payload":%s}\n' 1 '"{\"city\":\"Rome\"}"' 2 null 3 '"{}"' \
         1 '"{\"city\":\"Oslo\"}"' >sample
     run_it --check -X output.table=shops
     [ "$status" -eq 0 ]
-    sed -n 's/^#| //p' <<<"$output" >own.sql
     run_it --try -X output.table=shops
     [ "$status" -eq 77 ]
     [[ $complaints == *"line 3 of the sample doesn't fit the table (city: missing; the record has no fields): change the table, or set on.bad.record=keep (or set-aside, with a dead-letter topic)" ]]
     run_it --try -X output.table=shops -X on.bad.record=set-aside
     [[ ${lines[0]} == *'"topic":"orders_error"'*'city: missing'* ]]
     [ "${lines[1]}" = '{"table":"shops","is":{"id":1,"city":"Oslo"}}' ]
-    table=$output
-    run_it --try -X pipeline.sql=own.sql
-    [ "$output" = "$table" ]
     echo 'DELETE FROM shops' >>p.sql
     run_it --check -X output.table=shops
     [ "$status" -eq 78 ]

@@ -198,7 +198,7 @@ static bool job_mend(struct fuzzed_job *job, struct batch_run *run, struct err *
         bad_records_set_aside(job->config, job->ledger, job->pipeline, run, err)) {
         return true;
     }
-    if (!output_table_needs_ddl(job->pipeline->table)) {
+    if (err->kind != ERR_NONE || run->outcome != RUN_NEEDS_DDL) {
         return false;
     }
     return job->config->database != NULL ? database_columns_assume_created(job->pipeline, err)
@@ -228,7 +228,8 @@ static bool job_run_batch(struct fuzzed_job *job, struct records *records, struc
         runs++;
         assert(runs < RUNS_MAX);
         must(ledger_begin(job->ledger, err), err);
-        ok = pipeline_run(job->config, job->ledger, job->pipeline, &run, err);
+        ok = pipeline_run(job->config, job->ledger, job->pipeline, &run, err) &&
+             batch_run_is_done(&run, err);
         ok = ledger_finish(job->ledger, ok, err);
     } while (!ok && job_mend(job, &run, err));
     if (ok) {

@@ -130,12 +130,12 @@ static bool run_batch(struct ledger *ledger, struct pipeline *pipeline, struct b
 
     do {
         must(ledger_begin(ledger, &err));
-        ok = pipeline_process(pipeline, run, &err) &&
+        ok = pipeline_process(pipeline, run, &err) && batch_run_is_done(run, &err) &&
              (targets == NULL ||
               output_table_store(pipeline->table, run->batch->number, run->time_ms, &err)) &&
              ledger_warnings(ledger, run->batch->number, run->time_ms, &err);
         ok = ledger_finish(ledger, ok, &err);
-    } while (!ok && output_table_needs_ddl(pipeline->table) &&
+    } while (!ok && run->outcome == RUN_NEEDS_DDL &&
              output_table_run_ddl(pipeline->table, 0, &err));
     if (!ok) {
         say(answer, "%s", err.text);
@@ -256,22 +256,6 @@ const char *run_table_job(struct ledger *ledger, const struct table_job *job,
 
     warnings_reset();
     return run_all(ledger, &config, &source, job, inputs, count, SQL_TIME_MS);
-}
-
-char *print_table_job(struct ledger *ledger, const struct table_job *job)
-{
-    struct config config;
-    struct user_sql_text source = table_job_source(job, &config);
-    struct pipeline *pipeline = NULL;
-    struct err err = {0};
-    char *text = NULL;
-
-    if (!pipeline_compile(&config, &source, ledger, SQL_TIME_MS, &pipeline, &err)) {
-        return strdup(err.text);
-    }
-    must(output_table_print_sql(pipeline->table, &text, &err));
-    pipeline_close(pipeline);
-    return text;
 }
 
 void assert_says(const char *answer, const char *words)

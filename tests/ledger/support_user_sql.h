@@ -51,9 +51,6 @@ struct table_job {
 const char *run_table_job(struct ledger *ledger, const struct table_job *job,
                           const struct sql_input *inputs, size_t count);
 
-/* The SQL that --check prints for such a job, or its complaint. The caller frees it. */
-char *print_table_job(struct ledger *ledger, const struct table_job *job);
-
 /* The tables that the text fills, as restart-from-beginning finds them. */
 struct filled_tables find_filled(struct ledger *ledger, struct ledger *scratch,
                                  const struct user_sql_text *source);

@@ -35,7 +35,7 @@ static bool copy_send(void *arg, const struct ledger_changes *changes, struct er
 
     if (copy->failures > 0) {
         copy->failures--;
-        return err_set(err, ERR_LOCKED, 0, "the replica is away");
+        return err_set(err, ERR_RESTART, 0, "the replica is away");
     }
     copy->pages = mem_grow(copy->pages, changes->head.pages, PAGE_BYTES);
     for (size_t i = 0; i < changes->count; i++) {
@@ -220,7 +220,7 @@ static void a_failed_send_is_repeated_or_fails_every_later_call(void **state)
     copy.is_mended = false;
     assert_false(ledger_pages_sync(ledger, &err));
     assert_false(ledger_begin(ledger, &err));
-    assert_int_equal(err.kind, ERR_LOCKED);
+    assert_int_equal(err.kind, ERR_RESTART);
     assert_int_equal(copy.sends, 2);
     ledger_close(ledger);
     free(copy.pages);

@@ -44,7 +44,7 @@ MUST_CHECK bool database_check_group(struct runtime *runtime, struct err *err);
  * partitions, and every minute. ERR_DECISION: that group has read on. Accepts NULL. */
 MUST_CHECK bool database_watch_group(struct database *database, struct err *err);
 
-/* After output_table_needs_ddl: creates the tables and columns that the records ask for. */
+/* After RUN_NEEDS_DDL: creates the tables and columns that the records ask for. */
 MUST_CHECK bool database_run_ddl(struct job *job, struct err *err);
 
 /* The batch under way is staged, with a stamp. When this returns true, the database has its rows,

@@ -33,7 +33,7 @@ MUST_CHECK bool database_columns_find_foreign_keys(const struct database_columns
 
 /* ---- database_columns_ddl.c ---- */
 
-/* After output_table_needs_ddl: creates or alters the tables and columns, and commits that.
+/* After RUN_NEEDS_DDL: creates or alters the tables and columns, and commits that.
  * ERR_SETTINGS: a table is missing, and output.create.tables isn't set. */
 MUST_CHECK bool database_columns_create(const struct database_columns *columns, struct err *err);
 
@@ -70,7 +70,7 @@ MUST_CHECK bool database_columns_check_moves(struct database_columns *columns,
 MUST_CHECK bool database_columns_learn(const struct config *config, struct pipeline *pipeline,
                                        struct err *err);
 
-/* For --try, after output_table_needs_ddl: logs the DDL, and goes on as if it had run. */
+/* For --try, after RUN_NEEDS_DDL: logs the DDL, and goes on as if it had run. */
 MUST_CHECK bool database_columns_assume_created(struct pipeline *pipeline, struct err *err);
 
 #endif

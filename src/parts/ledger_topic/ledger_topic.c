@@ -36,7 +36,7 @@ enum {
 
 bool topic_refuse_lost(const struct ledger_topic *it, const char *what, struct err *err)
 {
-    return err_set(err, ERR_LOCKED, 0,
+    return err_set(err, ERR_RESTART, 0,
                    "ledger.topic '%s' %s; the next start on this machine fills it again", it->name,
                    what);
 }
@@ -49,7 +49,7 @@ bool topic_check_writer(const struct ledger_topic *it, const struct ledger_image
         return topic_refuse_lost(it, "has lost its end, or was recreated", err);
     }
     return strcmp(tail->writer, it->replica.timeline.id) == 0 ||
-           err_set(err, ERR_LOCKED, 0,
+           err_set(err, ERR_RESTART, 0,
                    "another process has taken the job over, by ledger.topic '%s'; nothing is lost, "
                    "and the next start here is a standby",
                    it->name);
@@ -165,7 +165,7 @@ static bool topic_mend(void *arg, struct err *err)
         }
     }
     if (err->kind == ERR_TEMPORARY) {
-        err->kind = ERR_LOCKED; /* no caller may try again */
+        err->kind = ERR_RESTART; /* no caller may try again */
     }
     return false;
 }

@@ -9,7 +9,7 @@
  *     ledger_topic_step…
  *     ledger_topic_interrupt → ledger_close → ledger_topic_close
  *
- * ERR_LOCKED, here and from each call of the ledger: another process has taken over, or the topic
+ * ERR_RESTART, here and from each call of the ledger: another process has taken over, or the topic
  * has lost records. The process ends with 75, and its next start mends both. Main thread. */
 #ifndef LEDGER_TOPIC_H
 #define LEDGER_TOPIC_H

@@ -132,7 +132,7 @@ MUST_CHECK bool standby_step(struct ledger_topic *it, struct err *err);
 
 void standby_leave(struct ledger_topic *it);
 
-/* ---- ledger_topic.c; these fill `err` with ERR_LOCKED ---- */
+/* ---- ledger_topic.c; these fill `err` with ERR_RESTART ---- */
 
 /* The tail's last writer is this process (K8, the last writer). */
 MUST_CHECK bool topic_check_writer(const struct ledger_topic *it, const struct ledger_image *tail,

@@ -211,7 +211,7 @@ static bool topic_read(struct ledger_topic *it, struct offset_span span, struct 
         return ok;
     }
     log_debug("%s", err->text); /* it speaks of outputs */
-    return err_set(err, err->kind == ERR_DECISION ? ERR_LOCKED : err->kind, err->cause,
+    return err_set(err, err->kind == ERR_DECISION ? ERR_RESTART : err->kind, err->cause,
                    "ledger.topic '%s' was not read to its end: %s", it->name,
                    err->kind == ERR_STOPPED ? "asked to stop"
                                             : "it has changed, or brokers are away; start again");

@@ -66,7 +66,7 @@ bool standby_step(struct ledger_topic *it, struct err *err)
 
     if (!membership_step(it->membership, err)) {
         return err->cause == RD_KAFKA_RESP_ERR_FENCED_INSTANCE_ID &&
-               err_set(err, ERR_LOCKED, err->cause,
+               err_set(err, ERR_RESTART, err->cause,
                        "a clone of this machine runs the job, too. Stop the job here, delete %s, "
                        "and start it again",
                        it->file.lock_path);

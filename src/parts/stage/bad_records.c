@@ -57,7 +57,8 @@ static bool try_until(struct bad_search *search, size_t until, struct err *err)
     }
     search->run->first = search->from;
     search->run->limit = until;
-    search->fails = !pipeline_process(search->pipeline, search->run, &why);
+    search->fails = !pipeline_process(search->pipeline, search->run, &why) ||
+                    !batch_run_is_done(search->run, &why);
     if (search->fails && why.kind != ERR_CONTENT) {
         *err = why;
         return false;

@@ -292,8 +292,13 @@ bool pipeline_run(const struct config *config, struct ledger *ledger, struct pip
 {
     run->can_keep = pipeline_can_keep(config, pipeline);
     if (!bad_records_leave_unreadable(config, ledger, run, err) ||
-        !pipeline_process(pipeline, run, err) ||
-        !table_check_run(ledger, pipeline->table, run, err) ||
+        !pipeline_process(pipeline, run, err)) {
+        return false;
+    }
+    if (run->outcome != RUN_DONE) {
+        return true;
+    }
+    if (!table_check_run(ledger, pipeline->table, run, err) ||
         !ledger_warnings(ledger, run->batch->number, run->time_ms, err)) {
         return false;
     }

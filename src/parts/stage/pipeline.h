@@ -52,7 +52,8 @@ const struct rows *pipeline_shape(const struct pipeline *pipeline);
 char *pipeline_default_topic(const struct config *config);
 
 /* [txn] Runs the SQL or output.table. The outbox gets the output records and rows, then the dead
- * letters. ERR_CONTENT: roll back, and see parts/stage/bad_records.h. */
+ * letters. Without an error, run->outcome tells whether the run is done. ERR_CONTENT: roll back,
+ * and see parts/stage/bad_records.h. */
 MUST_CHECK bool pipeline_run(const struct config *config, struct ledger *ledger,
                              struct pipeline *pipeline, struct batch_run *run, struct err *err);
 

@@ -245,8 +245,9 @@ static bool staging_run(struct staging *staging, struct err *err)
     staging->partitions = stage_count_partitions(job, &staging->run.batch->definition);
     staging->run.partitions = staging->partitions;
     staging->runs_pipeline = staging->is_idle || staging->run.limit > 0;
-    if (staging->runs_pipeline && !pipeline_run(job->runtime.config, job->runtime.ledger,
-                                                job->pipeline, &staging->run, err)) {
+    if (staging->runs_pipeline && !(pipeline_run(job->runtime.config, job->runtime.ledger,
+                                                 job->pipeline, &staging->run, err) &&
+                                    batch_run_is_done(&staging->run, err))) {
         return false;
     }
     if (serde_needs_schemas(job->serde)) {
@@ -380,13 +381,17 @@ static bool staging_mend(struct staging *staging, stage_table_creator *create, s
         job->topics.keeper->shares_inputs && job->database == NULL) {
         return staging_cut_before_bad(staging);
     }
-    if (err->kind == ERR_TEMPORARY && output_table_batch_ends(job->pipeline->table) != NULL) {
+    if (err->kind != ERR_NONE) {
+        return false;
+    }
+    if (staging->run.outcome == RUN_NEEDS_EARLIER_END) {
         staging_cut_before(staging, output_table_batch_ends(job->pipeline->table));
         return true;
     }
-    if (!output_table_needs_ddl(job->pipeline->table)) {
+    if (staging->run.outcome == RUN_NEEDS_LATER_EVENTS) {
         return retry_read_later(staging, err);
     }
+    assert(staging->run.outcome == RUN_NEEDS_DDL);
     stage_note_compacted(job, output_table_targets(job->pipeline->table));
     if (create != NULL) {
         return create(job, err);

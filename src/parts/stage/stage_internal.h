@@ -75,8 +75,7 @@ void stage_size_next(struct job *job);
 /* The ranges that its records came from. */
 const struct batch *retry_batch(const struct retry *retry);
 
-/* After a run was rolled back: reads the events that came after the retried ones, if the run needs
- * them. True: run it again. False: `err` is still the run's, or says why they can't be read. */
+/* After RUN_NEEDS_LATER_EVENTS: reads the events that came after the retried ones. */
 MUST_CHECK bool retry_read_later(struct staging *staging, struct err *err);
 
 /* The batch is staged: logs what it has left out. Accepts NULL. */

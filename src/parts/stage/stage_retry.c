@@ -417,9 +417,6 @@ bool retry_read_later(struct staging *staging, struct err *err)
     struct range_span *spans;
     bool ok = true;
 
-    if (retry == NULL || !retry->later.is_due || err->kind != ERR_TEMPORARY) {
-        return false;
-    }
     spans = mem_array(retry->from.range_count, sizeof(*spans));
     for (uint32_t i = 0; ok && i < retry->from.range_count; i++) {
         ok = later_find_span(&reading, i, &spans[i], err);

@@ -97,7 +97,6 @@ def test_what_the_next_start_would_refuse_of_the_ledger_is_told(new_job):
     job.service.settings["output.table"] = "t"
     said = check(job).stdout
     assert f"oncesink-recover restart-from-beginning {job.service.file}" in said
-    assert "#|" not in said     # --check prints the table's SQL
 
 
 @pytest.mark.parametrize("fills", ["topic", "database"])
@@ -118,24 +117,6 @@ def test_in_another_folder_the_folder_is_blamed_before_a_lost_ledger(new_case, d
         assert said.returncode == 77 and advice, said
         for line in advice:
             assert re.search(f"wrong folder.* {re.escape(str(tmp_path))}/ledger.db .* is lost.* rebuild ", line), line
-
-
-NO_CODEC = {"producer.compression.type": "none"}
-
-
-@pytest.mark.parametrize("style, outputs, settings, line, warned", [
-    ("json", "producer", {}, r"lz4 +lz4 saves [5-9]\d % of the 100 newest records", False),
-    ("json", "producer", NO_CODEC, r"none +lz4 would save [5-9]\d %", True),
-    ("json", "zstd", NO_CODEC, r"none +lz4 would save [5-9]\d %", False),
-    ("plain", "producer", NO_CODEC, r"none +lz4 would save \d %", False),
-    (None, "producer", NO_CODEC, "none +there are no records", False)])
-def test_what_compression_saves_is_told(new_job, style, outputs, settings, line, warned):
-    job = new_job(configs={"out": {"compression.type": outputs}}, settings=settings)
-    if style:
-        job.feed(300, style=style, size=800)
-    said = check(job)
-    assert said.returncode == 0 and re.search(f"(?m)^codec +{line}", said.stdout), said
-    assert bool(re.search("(?m)^ +[?] .*producer.compression.type = lz4", said.stdout)) == warned, said
 
 
 @in_full_size
