@@ -41,6 +41,14 @@ static char *file_beside(const char *path, const char *name)
     return mem_print("%.*s%s", slash == NULL ? 0 : (int)(slash + 1 - path), path, name);
 }
 
+struct ledger_options ledger_file_options(const struct config *config)
+{
+    return (struct ledger_options){.path = config->ledger_path,
+                                   .job = config->job_name,
+                                   .create = true,
+                                   .compresses = !config->group_share};
+}
+
 /* ---- the lock ---- */
 
 bool ledger_file_lock(const char *path, struct ledger_file *file, struct err *err)

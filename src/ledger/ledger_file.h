@@ -9,6 +9,9 @@
 #include "ledger/ledger.h"
 #include "protocol/ledger_head.h"
 
+/* For ledger_open, wherever a job's ledger may be created. The texts are borrowed from `config`. */
+struct ledger_options ledger_file_options(const struct config *config);
+
 struct ledger_file {
     struct ledger *unopened; /* has only the lock, until ledger_close */
     const char *path;        /* without symbolic links */

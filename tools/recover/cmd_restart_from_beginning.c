@@ -432,12 +432,9 @@ static bool put_all(const struct restarting *it, struct err *err)
 
 static bool make_ledger(struct survey *survey, struct err *err)
 {
-    const struct ledger_options options = {
-        .path = survey->config->ledger_path, .job = survey->config->job_name, .create = true};
-
     ledger_close(survey->ledger);
     survey->ledger = NULL;
-    return survey_open_file(survey, options, err);
+    return survey_open_file(survey, ledger_file_options(survey->config), err);
 }
 
 static bool begin_anew(struct restarting *it, struct err *err)

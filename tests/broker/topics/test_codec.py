@@ -51,13 +51,17 @@ def test_a_new_ledger_compresses_unless_the_settings_say_otherwise(proxied, new_
         assert copy_more(job, proxied[1]) == {codec}
 
 
-def test_a_ledger_that_is_rebuilt_does_not_compress(proxied, new_copy):
+@pytest.mark.parametrize("command", ["rebuild", "restart-from-beginning"])
+def test_a_ledger_that_the_tool_creates_compresses_too(proxied, new_copy, command):
     job = new_copy()
     copy_more(job, proxied[1])
     for file in pathlib.Path(job.service.folder).glob("ledger.db*"):
         file.unlink()
-    subprocess.run([program("oncesink-recover"), "rebuild", job.service.file, "--yes"], check=True, timeout=120)
-    assert copy_more(job, proxied[1]) == {"none"}
+    subprocess.run([program("oncesink-recover"), command, job.service.file, "--yes"], check=True, timeout=120)
+    rule = proxied[1].add(let_pass(), api=Api.PRODUCE, client=job.name, times=None)
+    job.feed(RECORDS, first=RECORDS, style="json", size=300)
+    assert job.service.run("--until-end") == 0, job.service.log_tail()
+    assert {produced(request)["codec"] for request in rule.hits} == {"lz4"}
 
 
 def test_a_shared_job_does_not_compress_whatever_its_ledger_says(proxied, new_copy):
