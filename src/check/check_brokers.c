@@ -76,7 +76,7 @@ static bool uses_errors(const struct config *config)
 /* The ledger knows outputs that no longer have the form of the settings. */
 static bool find_topics(struct check *check, struct config *config, struct err *err)
 {
-    struct ledger *ledger = check_open_ledger(config);
+    struct ledger *ledger = check_open_ledger(check);
     bool ok;
 
     ok = patterns_find(config, check->admin[SIDE_INPUTS], ledger, &check->patience, err);
@@ -397,7 +397,7 @@ static void check_ledger_topic(struct check *check)
 {
     const char *topic = check->config->ledger_topic;
     const bool ok = check->topic_fault.kind == ERR_NONE;
-    struct ledger_topic_look look = check->topic_look;
+    struct ledger_view look = check->view;
 
     if (!ok) {
         check_say(check, "pages", topic, "can't be used");
@@ -494,9 +494,9 @@ static void say_untested(struct check *check, bool sends_rows)
 }
 
 /* If a start would restore the ledger, all checks look at a copy of that. */
-static bool find_ledger(struct check *check, struct config *config, struct err *err)
+static bool find_ledger(struct check *check, struct err *err)
 {
-    if (!ledger_topic_read_copy(config, &check->topic_look, err)) {
+    if (!ledger_view_open(check->config, true, &check->view, err)) {
         check->topic_fault = *err;
     }
     return check->topic_fault.kind != ERR_TEMPORARY;
@@ -509,7 +509,7 @@ bool check_open(struct check *check, struct config *config, bool sends_rows, FIL
     for (enum side side = 0; side < SIDES; side++) {
         check->reach[side] = config_tools_reach(config, side);
     }
-    if (!client_new_admins(config, check->admin, err) || !find_ledger(check, config, err) ||
+    if (!client_new_admins(config, check->admin, err) || !find_ledger(check, err) ||
         !find_topics(check, config, err)) {
         return false;
     }
@@ -523,6 +523,7 @@ void check_close(struct check *check)
         free(check->reach[side]);
     }
     free(check->default_topic);
+    ledger_view_close(&check->view);
     topic_sides_close(&check->metadata);
     client_free_admins(check->admin);
 }

@@ -53,7 +53,7 @@ static bool checking_compare(struct checking *it, struct err *err)
 {
     const struct config *config = it->check->config;
     struct database_progress *progress = &it->progress;
-    struct ledger *own = check_open_ledger(config);
+    struct ledger *own = check_open_ledger(it->check);
     struct ledger *ledger = own != NULL ? own : it->scratch;
     struct err trouble;
     bool ok;
@@ -220,7 +220,7 @@ void check_database(struct check *check)
     bool is_shared = config_shares_database(config);
     struct err err;
 
-    if (!ledger_scratch_open(config->ledger_path, config->job_name, false, &it.scratch, &err) ||
+    if (!ledger_scratch_open(check->view.path, config->job_name, false, &it.scratch, &err) ||
         !pipeline_open(config, it.scratch, 0, &it.pipeline, &err) ||
         !(is_shared ? checking_ask_shared(&it, &err) : checking_compare(&it, &err))) {
         check_say(check, "database", "output.database", "can't be used");

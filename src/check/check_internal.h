@@ -23,9 +23,9 @@ struct check {
     char *reach[SIDES];  /* for Kafka's tools (config_tools.h) */
     char *default_topic; /* of the rows that SQL sends; NULL = it sends none, or each names one */
     bool has_records;    /* some input partition isn't empty */
-    bool has_shared_offsets;             /* the database of a shared job has some */
-    struct ledger_topic_look topic_look; /* with ledger.topic */
-    struct err topic_fault;              /* why a start would refuse that; ERR_NONE = it wouldn't */
+    bool has_shared_offsets; /* the database of a shared job has some */
+    struct ledger_view view; /* all checks read this ledger */
+    struct err topic_fault;  /* why a start would refuse it; ERR_NONE = it wouldn't */
     unsigned faults;
 };
 
@@ -54,7 +54,7 @@ void check_sample_table(struct check *check, struct ledger *ledger, struct targe
 void check_database(struct check *check);
 
 /* To read; the caller closes it. NULL: there is none, or check_ledger will tell what is wrong. */
-struct ledger *check_open_ledger(const struct config *config);
+struct ledger *check_open_ledger(const struct check *check);
 
 /* The group's offsets, and the ledger. The topics must have been found. */
 void check_ledger(struct check *check);

@@ -67,7 +67,7 @@ static bool find_mark(const struct check *check, struct mark_text *mark_out, siz
 
 static void check_folder(struct check *check, bool is_new)
 {
-    char *path = mem_text(config_ledger_name(check->config));
+    char *path = mem_text(check->config->ledger_path);
     const char *folder = dirname(path);
     struct statvfs disk;
 
@@ -75,7 +75,7 @@ static void check_folder(struct check *check, bool is_new)
         check_say(check, "ledger", check->config->ledger_path,
                   "is new: the first start creates it; %" PRIu64 " MiB are free there",
                   statvfs(folder, &disk) == 0 ? (uint64_t)disk.f_bavail * disk.f_frsize / MIB : 0);
-    } else if (access(check->config->ledger_path, W_OK) != 0) {
+    } else if (access(check->view.path, W_OK) != 0) {
         check_fault(check, "this user can't write into it: %s", strerror(errno));
     }
     if (access(folder, W_OK | X_OK) != 0) {
@@ -200,7 +200,7 @@ static bool check_is_new(const struct check *check, const struct mark_text *mark
     if (check->config->group_share || mark->batch > MARK_BATCH_NONE) {
         return mark->batch < 0 && !check->has_shared_offsets;
     }
-    ledger = check_open_ledger(check->config);
+    ledger = check_open_ledger(check);
     is_new = ledger == NULL || (ledger_inputs_load(ledger, &inputs, &err) && inputs.count == 0);
     ledger_inputs_deinit(&inputs);
     ledger_close(ledger);
@@ -275,7 +275,7 @@ void check_ledger(struct check *check)
     if (check->topic_fault.kind != ERR_NONE) {
         return; /* nothing tells which ledger would go on */
     }
-    if (access(check->config->ledger_path, F_OK) != 0) {
+    if (access(check->view.path, F_OK) != 0) {
         check_folder(check, true);
         if (has_run_alone) {
             check_fault(check,
@@ -287,13 +287,13 @@ void check_ledger(struct check *check)
         }
         return;
     }
-    if (!ledger_open_to_read(check->config->ledger_path, &ledger, &err)) {
+    if (!ledger_open_to_read(check->view.path, &ledger, &err)) {
         check_say(check, "ledger", check->config->ledger_path, "can't be read");
         check_fault(check, "%s", err.text);
         return;
     }
-    check_say(check, "ledger", config_ledger_name(check->config), "%shas settled batch %" PRId64,
-              check->topic_look.restores ? "will be restored from ledger.topic, which " : "",
+    check_say(check, "ledger", check->config->ledger_path, "%shas settled batch %" PRId64,
+              check->view.folder != NULL ? "will be restored from ledger.topic, which " : "",
               ledger_identity(ledger)->settled);
     if (has_run_alone && strcmp(mark.uuid, ledger_identity(ledger)->uuid) != 0) {
         check_fault(check, "the group's offsets are of another ledger (%s): %s %s", mark.uuid,
@@ -312,12 +312,12 @@ void check_ledger(struct check *check)
     ledger_close(ledger);
 }
 
-struct ledger *check_open_ledger(const struct config *config)
+struct ledger *check_open_ledger(const struct check *check)
 {
     struct ledger *ledger = NULL;
     struct err err;
-    bool ok = access(config->ledger_path, F_OK) == 0 &&
-              ledger_open_to_read(config->ledger_path, &ledger, &err);
+    bool ok =
+        access(check->view.path, F_OK) == 0 && ledger_open_to_read(check->view.path, &ledger, &err);
 
     return ok ? ledger : NULL;
 }

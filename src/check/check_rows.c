@@ -421,7 +421,7 @@ static bool rows_check_open(struct rows_check *it, struct err *err)
     const struct config *config = it->check.config;
 
     it->admin = database_admin_new(config, it->check.patience);
-    return ledger_scratch_open(config->ledger_path, config->job_name, false, &it->scratch, err) &&
+    return ledger_scratch_open(it->check.view.path, config->job_name, false, &it->scratch, err) &&
            pipeline_open(config, it->scratch, 0, &it->pipeline, err) &&
            serde_open(config, it->scratch, NULL, NULL, &it->serde, err) &&
            range_reader_new(config, CLIENT_INPUT, &it->sampler, err) &&

@@ -37,7 +37,7 @@ void answer_print_json_text(FILE *out, const char *text)
 
 void answer_print_job(const struct config *config, bool json)
 {
-    char *ledger = command_line_absolute(config_ledger_name(config));
+    char *ledger = command_line_absolute(config->ledger_path);
 
     if (json) {
         printf(",\"job\":\"%s\",\"ledger\":", config->job_name);

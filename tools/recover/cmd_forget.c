@@ -281,7 +281,7 @@ bool run_forget(struct survey *survey, struct err *err)
     if (is_shared_copy && !reconcile_shared_has_begun(survey, &has_begun, err)) {
         return false;
     }
-    if ((!(has_database || is_shared_copy) || access(survey->config->ledger_path, F_OK) == 0) &&
+    if ((!(has_database || is_shared_copy) || access(survey->view.path, F_OK) == 0) &&
         !look_in_ledger(survey, &in_ledger, err)) {
         return false;
     }

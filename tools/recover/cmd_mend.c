@@ -183,7 +183,7 @@ static void advise_backup(struct survey *survey)
 
 static bool rebuild_lost(struct survey *survey, struct err *err)
 {
-    char *path = command_line_absolute(config_ledger_name(survey->config));
+    char *path = command_line_absolute(survey->config->ledger_path);
 
     answer_add(&survey->answer, "There is no ledger %s", path);
     free(path);
@@ -196,7 +196,7 @@ static bool rebuild_damaged(struct survey *survey, struct err *err)
     if (survey->line.yes) {
         answer_add(&survey->answer, "The ledger is damaged, and goes into a folder beside it");
     } else {
-        char *away = ledger_file_advise_away(config_ledger_name(survey->config));
+        char *away = ledger_file_advise_away(survey->config->ledger_path);
 
         answer_add(&survey->answer, "The ledger is damaged. To move it away: %s", away);
         free(away);
@@ -226,7 +226,7 @@ static bool mend_file(struct mending *it, struct err *err)
     bool is_left_over = false;
     bool is_sound;
 
-    if (access(survey->config->ledger_path, F_OK) != 0 && errno == ENOENT) {
+    if (access(survey->view.path, F_OK) != 0 && errno == ENOENT) {
         return survey->config->group_share || try_step(it, &step, err);
     }
     is_sound = survey_open_ledger(survey, err) &&

@@ -53,9 +53,9 @@ static bool open_ledger(struct restarting *it, struct err *err)
     struct survey *survey = it->survey;
     const struct config *config = survey->config;
 
-    it->is_lost = access(config->ledger_path, F_OK) != 0 && errno == ENOENT;
+    it->is_lost = access(survey->view.path, F_OK) != 0 && errno == ENOENT;
     if (it->is_lost) {
-        return ledger_scratch_open(config->ledger_path, config->job_name, false, &survey->ledger,
+        return ledger_scratch_open(survey->view.path, config->job_name, false, &survey->ledger,
                                    err);
     }
     if (!survey_open_ledger(survey, err) || !outdated_ask(survey, err)) {
@@ -80,7 +80,7 @@ static bool find_tables(struct restarting *it, struct err *err)
     if (!config_stages_batches(config)) {
         return true;
     }
-    ok = ledger_scratch_open(config->ledger_path, config->job_name, false, &scratch, err) &&
+    ok = ledger_scratch_open(it->survey->view.path, config->job_name, false, &scratch, err) &&
          (text = pipeline_text(config, &source, err)) != NULL &&
          filled_tables_drop_changed(scratch, text, err) &&
          pipeline_compile(config, &source, scratch, 0, &pipeline, err) &&

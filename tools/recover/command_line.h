@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "base/text.h"
 #include "config/config_flags.h"
+#include "parts/ledger_topic/ledger_topic.h"
 #include "protocol/batch.h"
 
 #include <stdbool.h>
@@ -114,13 +115,10 @@ void command_line_parse(int argc, char **argv, const struct command_line_usage *
 MUST_CHECK bool command_line_configure(const struct command_line *line, struct config *config,
                                        struct err *err);
 
-/* The settings in FILE, the caller's to free, also after an error. NULL: it is a ledger. */
-MUST_CHECK bool command_line_settings(const struct command_line *line, struct config **config_out,
-                                      struct err *err);
-
-/* The ledger's path, the caller's to free: FILE itself, or what the settings in it say. */
-MUST_CHECK bool command_line_ledger(const struct command_line *line, char **path_out,
-                                    struct err *err);
+/* The settings in FILE and the job's ledger, or NULL and FILE itself if that is a ledger. The caller
+ * frees the settings and closes the view, also after an error. */
+MUST_CHECK bool command_line_open(const struct command_line *line, struct config **config_out,
+                                  struct ledger_view *view, struct err *err);
 
 /* ERR_LEDGER: ledger.path is relative, and there is no such file in the working directory. */
 MUST_CHECK bool command_line_finds(const char *ledger_path, struct err *err);

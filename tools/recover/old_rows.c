@@ -113,7 +113,7 @@ static bool old_rows_ask(struct survey *survey, const char *topic, struct err *h
         rows.admin =
             database_admin_new(config, (struct patience){.timeout_ms = DATABASE_PATIENCE_MS});
     }
-    ok = ledger_scratch_open(config->ledger_path, config->job_name, false, &scratch, &err) &&
+    ok = ledger_scratch_open(survey->view.path, config->job_name, false, &scratch, &err) &&
          pipeline_open(config, scratch, 0, &pipeline, &err) &&
          (rows.admin == NULL || database_admin_load_tables(rows.admin, pipeline, &err));
     if (ok) {

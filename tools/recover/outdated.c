@@ -296,6 +296,7 @@ bool outdated_ask(struct survey *survey, struct err *err)
     struct inquiry inquiry = {.found = &survey->outdated,
                               .survey = {.config = survey->config,
                                          .patience = survey->patience,
+                                         .view = survey->view,
                                          .ledger = survey->ledger,
                                          .stages_batches = survey->stages_batches}};
     bool ok;

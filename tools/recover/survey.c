@@ -4,6 +4,7 @@
 #include "base/advice.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/mem.h"
 #include "core/range_reader.h"
 #include "kafka/client_reaper.h"
 #include "ledger/ledger_edit.h"
@@ -40,51 +41,53 @@ static bool survey_open(struct survey *survey, struct err *err)
 }
 
 /* A start would move the backup away, and go on with what the person wants to undo. */
-static bool survey_check_backup(struct config *config, struct err *err)
+static bool survey_check_backup(const struct config *config, struct err *err)
 {
-    char *away;
+    struct ledger_view view;
+    bool ok = ledger_view_open(config, true, &view, err);
 
-    if (!ledger_topic_read_copy(config, &(struct ledger_topic_look){0}, err)) {
-        return false;
-    }
-    if (config->ledger_copy_of == NULL) {
-        return true;
-    }
-    away = ledger_file_advise_away(config->ledger_copy_of);
-    err_set(err, ERR_DECISION, 0,
+    if (ok && view.folder != NULL) {
+        char *away = ledger_file_advise_away(config->ledger_path);
+
+        ok = err_set(
+            err, ERR_DECISION, 0,
             "%s is older than the ledger in ledger.topic '%s'. To go back to this file, name a "
             "topic that isn't there yet. To go on with the topic, move the file away: %s",
-            config->ledger_copy_of, config->ledger_topic, away);
-    free(away);
-    return false;
+            config->ledger_path, config->ledger_topic, away);
+        free(away);
+    }
+    ledger_view_close(&view);
+    return ok;
 }
 
 /* K11, the recovery tool. A change of the file alone would be undone by the next machine. */
 static bool survey_find_ledger(struct survey *survey, enum ledger_use use, struct err *err)
 {
-    struct ledger_topic_look look = {0};
+    const struct config *config = survey->config;
     bool is_empty;
     bool ok;
 
-    if (survey->config->ledger_topic == NULL || use == USES_NO_LEDGER) {
+    if (config->ledger_topic == NULL || use == USES_NO_LEDGER) {
+        survey->view.path = mem_text(config->ledger_path);
         return true;
     }
-    if (use == CHANGES_BACKUP && access(survey->config->ledger_path, F_OK) == 0 &&
-        !survey_check_backup(survey->config, err)) {
+    if (use == CHANGES_BACKUP && access(config->ledger_path, F_OK) == 0 &&
+        !survey_check_backup(config, err)) {
         return false;
     }
     if (!survey->line.yes || use == READS_LEDGER) {
-        ok = ledger_topic_read_copy(survey->config, &look, err);
-        is_empty = look.head.timeline.id[0] == '\0';
+        ok = ledger_view_open(config, true, &survey->view, err);
+        is_empty = survey->view.head.timeline.id[0] == '\0';
         log_set_level(LOG_WARNING);
     } else {
+        survey->view.path = mem_text(config->ledger_path);
         log_set_level(LOG_WARNING); /* it tells of a file that is moved away */
-        ok = ledger_topic_open(survey->config, &survey->patience, &survey->ledger_topic, err) &&
+        ok = ledger_topic_open(config, &survey->patience, &survey->ledger_topic, err) &&
              ledger_topic_take_over(survey->ledger_topic, false, err);
         is_empty = ledger_topic_is_empty(survey->ledger_topic);
     }
     if (ok && is_empty) {
-        ledger_topic_warn_of_no_ledger(survey->config);
+        ledger_topic_warn_of_no_ledger(config);
     }
     log_set_level(LOG_ERROR);
     return ok;
@@ -136,6 +139,7 @@ int survey_run(int argc, char **argv, const struct command_line_usage *usage,
     }
     code = survey.answer.code;
     survey_forget(&survey);
+    ledger_view_close(&survey.view);
     ledger_topic_close(survey.ledger_topic);
     client_free_admins(survey.admin);
     client_reaper_wait();
@@ -187,9 +191,8 @@ bool survey_open_file(struct survey *survey, struct ledger_options options, stru
 
 bool survey_open_ledger(struct survey *survey, struct err *err)
 {
-    const struct ledger_options options = {.path = survey->config->ledger_path,
-                                           .job = survey->config->job_name,
-                                           .read_only = !survey->line.yes};
+    const struct ledger_options options = {
+        .path = survey->view.path, .job = survey->config->job_name, .read_only = !survey->line.yes};
     bool ran_sql = false;
 
     if ((survey->ledger == NULL &&
@@ -205,7 +208,7 @@ bool survey_open_ledger(struct survey *survey, struct err *err)
 
 bool survey_open_ledger_if_any(struct survey *survey, struct err *err)
 {
-    const char *path = survey->config->ledger_path;
+    const char *path = survey->view.path;
 
     return (survey->config->group_share && path[0] == '/' && access(path, F_OK) != 0 &&
             errno == ENOENT) ||
@@ -214,7 +217,7 @@ bool survey_open_ledger_if_any(struct survey *survey, struct err *err)
 
 bool survey_read_ledger(struct survey *survey, struct err *err)
 {
-    const char *path = survey->config->ledger_path;
+    const char *path = survey->view.path;
 
     return command_line_finds(path, err) && ledger_open_to_read(path, &survey->ledger, err) &&
            load_rows(survey, err);

@@ -77,6 +77,7 @@ struct survey {
     struct strlist names[SIDES]; /* of the topics that brokers are asked about */
     struct strlist errors;       /* those of them that are error topics */
 
+    struct ledger_view view;           /* its path is the file to open */
     struct ledger_topic *ledger_topic; /* that we have taken over; NULL = none */
     struct ledger *ledger;             /* NULL = not opened */
     bool stages_batches;               /* a SQL pipeline's tables belong to the ledger's offsets */
@@ -101,8 +102,8 @@ struct survey {
     struct answer answer; /* what the command says; survey_run prints it */
 };
 
-/* Runs a command from its command line to its exit code: it gets the settings and the clients. With
- * ledger.topic, ledger.path then leads to the job's newest ledger. */
+/* Runs a command from its command line to its exit code: it gets the settings and the clients. The
+ * view leads to the job's newest ledger. */
 int survey_run(int argc, char **argv, const struct command_line_usage *usage,
                bool (*command)(struct survey *survey, struct err *err));
 

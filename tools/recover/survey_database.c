@@ -16,10 +16,8 @@
 /* Without a ledger, a new one stands for it. */
 static bool open_scratch(const struct survey *survey, struct ledger **scratch_out, struct err *err)
 {
-    const struct config *config = survey->config;
-
-    return ledger_scratch_open(survey->ledger != NULL ? config->ledger_path : "", config->job_name,
-                               false, scratch_out, err);
+    return ledger_scratch_open(survey->ledger != NULL ? survey->view.path : "",
+                               survey->config->job_name, false, scratch_out, err);
 }
 
 bool survey_ask_database(struct survey *survey, bool beside, struct err *err)

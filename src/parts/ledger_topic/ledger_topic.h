@@ -70,19 +70,23 @@ void ledger_topic_weigh(struct ledger_topic *it, size_t input_bytes);
 
 /* ---- for those who only read: these fence nobody ---- */
 
-/* What a start would find now. */
-struct ledger_topic_look {
+/* The job's newest ledger, as a start would find it now. */
+struct ledger_view {
+    char *path; /* the file to read: ledger.path, or a temporary copy. Messages name ledger.path */
+    char *folder;           /* of the copy; NULL = there is none */
     struct topic_info info; /* without its name; no partitions = the topic isn't there */
     struct ledger_head head;
-    bool restores;
 };
 
 /* K11, the recovery tool. Unless the file at ledger.path is the job's newest ledger, this restores
- * that into a temporary folder, sets config->ledger_path, and says so on stderr. The folder goes
- * when the process ends. Errors are those with which a start would be refused. With `look_out` NULL
- * they are only a warning if there is a file that may be current. Does nothing without the
- * setting. */
-MUST_CHECK bool ledger_topic_read_copy(struct config *config, struct ledger_topic_look *look_out,
-                                       struct err *err);
+ * that into a temporary folder, and says so on stderr. Errors are those with which a start would be
+ * refused. Unless `is_strict`, they are only a warning if there is a file that may be current.
+ * Without the setting, this asks no broker. `path` is set also after a failure, and
+ * ledger_view_close follows then, too. */
+MUST_CHECK bool ledger_view_open(const struct config *config, bool is_strict,
+                                 struct ledger_view *view, struct err *err);
+
+/* Deletes the copy. Accepts a zeroed view. */
+void ledger_view_close(struct ledger_view *view);
 
 #endif

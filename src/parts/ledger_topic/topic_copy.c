@@ -16,8 +16,6 @@
 
 enum { PATIENCE_MS = 60000, SHORT_PATIENCE_MS = 5000, FOLDERS_OPEN = 4 };
 
-static char *copy_folder; /* NULL = there is none */
-
 static int copy_delete_one(const char *path, const struct stat *found, int kind, struct FTW *place)
 {
     (void)found;
@@ -26,26 +24,36 @@ static int copy_delete_one(const char *path, const struct stat *found, int kind,
     return remove(path);
 }
 
-static void copy_delete(void)
+void ledger_view_close(struct ledger_view *view)
 {
-    nftw(copy_folder, copy_delete_one, FOLDERS_OPEN, FTW_DEPTH | FTW_PHYS);
-    free(copy_folder);
+    if (view->folder != NULL) {
+        nftw(view->folder, copy_delete_one, FOLDERS_OPEN, FTW_DEPTH | FTW_PHYS);
+    }
+    free(view->folder);
+    free(view->path);
+    *view = (struct ledger_view){0};
 }
 
 /* The ledger's folder is meant to have room for it, and may be a pod's only writable one. */
-static bool copy_make_folder(const struct config *config, struct err *err)
+static bool copy_make_folder(const struct config *config, char **folder_out, struct err *err)
 {
     char *path = mem_text(config->ledger_path);
     const char *folder = dirname(path);
+    char *made;
 
     if (access(folder, W_OK) != 0) {
         folder = getenv("TMPDIR") != NULL ? getenv("TMPDIR") : P_tmpdir;
     }
-    copy_folder = mem_print("%s/ledger-copy.XXXXXX", folder);
+    made = mem_print("%s/ledger-copy.XXXXXX", folder);
     free(path);
-    return (mkdtemp(copy_folder) != NULL && atexit(copy_delete) == 0) ||
-           err_set(err, ERR_LEDGER, errno, "no folder %s for a copy of the ledger: %s", copy_folder,
-                   strerror(errno));
+    if (mkdtemp(made) == NULL) {
+        err_set(err, ERR_LEDGER, errno, "no folder %s for a copy of the ledger: %s", made,
+                strerror(errno));
+        free(made);
+        return false;
+    }
+    *folder_out = made;
+    return true;
 }
 
 /* While the job runs, compaction may delete a page that this head needs. */
@@ -63,9 +71,9 @@ static bool copy_refuse(struct ledger_topic *it, struct offset_span log, struct 
 }
 
 static bool copy_restore(struct ledger_topic *it, const struct ledger_head *head,
-                         struct offset_span log, struct config *config, struct err *err)
+                         struct offset_span log, struct ledger_view *view, struct err *err)
 {
-    char *path = mem_print("%s/ledger.db", copy_folder);
+    char *path = mem_print("%s/ledger.db", view->folder);
     struct ledger_restore *restore = NULL;
     bool ok;
 
@@ -79,8 +87,8 @@ static bool copy_restore(struct ledger_topic *it, const struct ledger_head *head
     if (!ok) {
         free(path);
     } else {
-        config->ledger_copy_of = config->ledger_path;
-        config->ledger_path = path;
+        free(view->path);
+        view->path = path;
         fprintf(stderr,
                 "This reads a copy of the ledger from ledger.topic '%s', as of batch %" PRId64
                 ". It can't show whether the job runs.\n",
@@ -89,10 +97,10 @@ static bool copy_restore(struct ledger_topic *it, const struct ledger_head *head
     return ok;
 }
 
-bool ledger_topic_read_copy(struct config *config, struct ledger_topic_look *look_out,
-                            struct err *err)
+bool ledger_view_open(const struct config *config, bool is_strict, struct ledger_view *view,
+                      struct err *err)
 {
-    bool file_serves = look_out == NULL && access(config->ledger_path, F_OK) == 0;
+    bool file_serves = !is_strict && access(config->ledger_path, F_OK) == 0;
     struct ledger_topic it = {.config = config,
                               .name = config->ledger_topic,
                               .patience.timeout_ms = file_serves ? SHORT_PATIENCE_MS : PATIENCE_MS};
@@ -102,19 +110,20 @@ bool ledger_topic_read_copy(struct config *config, struct ledger_topic_look *loo
     bool restores = false;
     bool ok;
 
+    *view = (struct ledger_view){.path = mem_text(config->ledger_path)};
     if (config->ledger_topic == NULL) {
         return true;
     }
     ok = topic_connect(&it, err) && topic_await(&it, 0, err) &&
          (topic_known(&it)->partitions == 0 ||
           (topic_check(&it, err) && topic_read_tail(&it, 0, &tail, &log, err))) &&
-         topic_judge(&it, config->ledger_path, &tail.head, look_out != NULL, &local, &restores,
-                     err) &&
-         (!restores ||
-          (copy_make_folder(config, err) && copy_restore(&it, &tail.head, log, config, err)));
-    if (ok && look_out != NULL) {
-        *look_out = (struct ledger_topic_look){*topic_known(&it), tail.head, restores};
-        look_out->info.topic = NULL;
+         topic_judge(&it, config->ledger_path, &tail.head, is_strict, &local, &restores, err) &&
+         (!restores || (copy_make_folder(config, &view->folder, err) &&
+                        copy_restore(&it, &tail.head, log, view, err)));
+    if (ok) {
+        view->head = tail.head;
+        view->info = *topic_known(&it);
+        view->info.topic = NULL;
     }
     topic_disconnect(&it);
     if (ok && file_serves && tail.head.timeline.id[0] == '\0' && local.topic[0] != '\0') {

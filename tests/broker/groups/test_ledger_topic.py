@@ -522,6 +522,9 @@ def test_the_tool_neither_takes_an_outdated_file_nor_names_its_copy(machines):
     shown, rebuilt = recover("restart-from-beginning", old.file), recover("rebuild", old.file)
     assert str(old.ledger) in shown.text and rebuilt.code == 64
     assert "ledger-copy" not in shown.text + rebuilt.complaint
+    assert [recover(command, old.file).code for command in ("status", "verify", "reconcile")] == [0, 0, 77]
+    assert subprocess.run([program(), "--status", old.file], capture_output=True, timeout=60).returncode == 0
+    assert not list(old.folder.glob("ledger-copy.*"))
     machines.holed()
     assert recover("backup", old.file, old.folder / "backup.db").code == 77
 
