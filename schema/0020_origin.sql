@@ -3,7 +3,7 @@
 ALTER TABLE oncesink_ledger ADD COLUMN origin INTEGER CHECK (origin >= 1);
 
 -- Those tables, as far as they can't carry a trigger that says so: the database's, and virtual ones.
--- The program fills in both, and makes the triggers (ledger_origin.c).
+-- Releases 0.4 to 0.8 have filled in both, and made the triggers. Step 30 replaces them.
 CREATE TABLE oncesink_old_table (
     in_database INTEGER NOT NULL CHECK (in_database IN (0, 1)),
     name TEXT NOT NULL, -- in the database: as PostgreSQL reads it, as in oncesink_schema.path

@@ -8,7 +8,7 @@ CREATE TABLE oncesink_state (
     PRIMARY KEY (kind, name)
 ) STRICT, WITHOUT ROWID;
 
--- Release 0.5 kept it among the registries' answers. ledger_scratch.c does the same for a file that isn't upgraded yet.
+-- Release 0.5 kept it among the registries' answers.
 INSERT INTO oncesink_state SELECT * FROM oncesink_schema WHERE registry IN ('source', 'deletes', 'alter');
 DELETE FROM oncesink_schema WHERE registry IN ('source', 'deletes', 'alter');
 

@@ -83,7 +83,7 @@ struct change_schemas {
 void change_schemas_deinit(struct change_schemas *schemas);
 
 /* Parses the record at `index`. The change's types are valid until the next call with these
- * schemas. If `schemas` is NULL, envelopes aren't unwrapped (compat_opens_envelopes). */
+ * schemas. If `schemas` is NULL, envelopes aren't unwrapped (FORM_KEEPS_ENVELOPE). */
 void change_read(struct change *change, struct change_schemas *schemas, const struct batch *batch,
                  const struct records *records, size_t index);
 void change_deinit(struct change *change); /* accepts zero */

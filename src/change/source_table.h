@@ -58,8 +58,8 @@ struct source_table {
     bool has_several_sources;              /* events of other tables came in this topic, too */
     bool mixes_tables;                     /* … and a sign has told that they have other fields */
     bool shares_keys;                      /* a sign has told that other topics may hit its rows */
-    bool keeps_old_forms;                  /* the copy has an earlier release's rules (compat.h) */
-    bool lacks_soft_deletes;               /* … among them, that kafka_deleted gets its field */
+    bool keeps_old_forms;                  /* the copy has a form (table/table_form.h) */
+    bool lacks_soft_deletes;               /* … by which kafka_deleted gets its field */
     struct strlist key;                    /* the names of the key's fields; none = it has no key */
     struct source_field *fields;
     size_t count;

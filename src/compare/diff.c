@@ -406,7 +406,7 @@ bool diff_describe(struct diff *diff, struct diff_table *table, struct err *err)
     if (table->comparison.count == 0) {
         table->not_compared = "none of its columns can be compared";
     } else if (table->source_table == NULL && table->defs[IN_COPY]->parts[FROM_DELETED] != NULL &&
-               table->defs[IN_SOURCE]->parts[FROM_DELETED] != NULL) { /* table/compat.h */
+               table->defs[IN_SOURCE]->parts[FROM_DELETED] != NULL) { /* FORM_DELETED_FIELD */
         table->not_compared = "only oncesink_source can tell what its kafka_deleted means";
     } else if (diff->options.needs_key && table->comparison.key_count == 0) {
         table->not_compared = "it has no key";

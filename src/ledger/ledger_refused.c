@@ -9,15 +9,10 @@
 #define STAGED_STAMP "(SELECT stamp FROM oncesink_outbox)"
 #define IS_FIT       "(record_timestamp_ms IS NOT NULL OR row IS NOT NULL)"
 
-/* Of a row that an earlier version has refused, only the value tells its error record. */
+/* Of a row without an error_position, only the value tells its error record. */
 #define IS_OF_ERROR_ROW                                                                            \
     "((batch = ?1 AND error_position = ?2 AND error_topic <> '') OR "                              \
     "(batch = ?1 AND error_position IS NULL AND value = CAST(?3 AS TEXT)))"
-
-/* Release 0.3 couldn't retry a row, so a person may have sent its record again. Such a row is
- * wanted only by its own offset. The parameters are those of LEDGER_IS_WANTED. */
-#define IS_OF_0_3  "error_position IS NULL"
-#define NEEDS_NAME "(" IS_OF_0_3 " AND (?1 IS NULL OR ?3 < 0))"
 
 static const struct ledger_record ALL = {.topic = NULL};
 
@@ -228,22 +223,20 @@ bool ledger_refused_is_skipped(struct ledger *ledger, int64_t position, bool *is
 bool ledger_refused_reasons(struct ledger *ledger, const struct ledger_record *which,
                             int64_t after_batch,
                             void (*take)(void *arg, const char *reason, int64_t rows), void *arg,
-                            struct ledger_left_out *left_out, struct err *err)
+                            int64_t *unfit, struct err *err)
 {
-    enum { REASON, FIT, UNNAMED, COUNT };
+    enum { REASON, FIT, COUNT };
     const struct ledger_record *wanted = which == NULL ? &ALL : which;
-    sqlite3_stmt *row = ledger_rows(
-        ledger, err,
-        "SELECT reason, " IS_FIT ", " NEEDS_NAME ", count(*) FROM oncesink_refused_row "
-        "WHERE retry IS NULL AND " LEDGER_IS_WANTED " GROUP BY 1, 2, 3 ORDER BY 4 DESC, 1",
-        wanted->topic, wanted->partition, wanted->offset, after_batch);
+    sqlite3_stmt *row =
+        ledger_rows(ledger, err,
+                    "SELECT reason, " IS_FIT ", count(*) FROM oncesink_refused_row "
+                    "WHERE retry IS NULL AND " LEDGER_IS_WANTED " GROUP BY 1, 2 ORDER BY 3 DESC, 1",
+                    wanted->topic, wanted->partition, wanted->offset, after_batch);
     bool ok = true;
 
     while (ledger_next(ledger, row, &ok, err)) {
         if (sqlite3_column_int(row, FIT) == 0) {
-            left_out->unfit += sqlite3_column_int64(row, COUNT);
-        } else if (sqlite3_column_int(row, UNNAMED) != 0) {
-            left_out->unnamed += sqlite3_column_int64(row, COUNT);
+            *unfit += sqlite3_column_int64(row, COUNT);
         } else {
             take(arg, ledger_text(row, REASON), sqlite3_column_int64(row, COUNT));
         }
@@ -259,8 +252,7 @@ bool ledger_refused_want(struct ledger *ledger, const struct ledger_record *whic
     assert(ledger->in_transaction);
     return ledger_run(ledger, err,
                       "UPDATE oncesink_refused_row SET retry = 0 "
-                      "WHERE retry IS NULL AND " IS_FIT " AND NOT " NEEDS_NAME
-                      " AND " LEDGER_IS_WANTED,
+                      "WHERE retry IS NULL AND " IS_FIT " AND " LEDGER_IS_WANTED,
                       wanted->topic, wanted->partition, wanted->offset, after_batch);
 }
 
@@ -291,15 +283,6 @@ bool ledger_refused_topic(struct ledger *ledger, const struct ledger_error_row *
         from->batch, from->position, ledger_blob(from->value.at, from->value.size));
 
     return ledger_take_text(ledger, row, topic_out, err);
-}
-
-bool ledger_refused_is_of_0_3(struct ledger *ledger, const struct ledger_error_row *from,
-                              bool *is_out, struct err *err)
-{
-    return ledger_ask_if(
-        ledger, is_out, err,
-        "SELECT 1 FROM oncesink_refused_row WHERE " IS_OF_ERROR_ROW " AND " IS_OF_0_3 " LIMIT 1",
-        from->batch, from->position, ledger_blob(from->value.at, from->value.size));
 }
 
 bool ledger_refused_want_one(struct ledger *ledger, const struct ledger_error_row *from,

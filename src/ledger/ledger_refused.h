@@ -71,18 +71,12 @@ MUST_CHECK bool ledger_refused_is_skipped(struct ledger *ledger, int64_t positio
 
 /* ---- a person wants rows retried ---- */
 
-/* Kept rows that release 0.3 has refused. */
-struct ledger_left_out {
-    int64_t unfit;   /* can't be retried (schema/0021_refused.sql) */
-    int64_t unnamed; /* are retried only if `which` has their offset */
-};
-
-/* As ledger_retry_reasons. Adds the rows that wouldn't be retried to *left_out. */
+/* As ledger_retry_reasons. Adds the rows that can't be retried (schema/0021_refused.sql) to
+ * *unfit. */
 MUST_CHECK bool ledger_refused_reasons(struct ledger *ledger, const struct ledger_record *which,
                                        int64_t after_batch,
                                        void (*take)(void *arg, const char *reason, int64_t rows),
-                                       void *arg, struct ledger_left_out *left_out,
-                                       struct err *err);
+                                       void *arg, int64_t *unfit, struct err *err);
 
 /* [txn] As ledger_retry_want. */
 MUST_CHECK bool ledger_refused_want(struct ledger *ledger, const struct ledger_record *which,
@@ -103,10 +97,6 @@ MUST_CHECK bool ledger_refused_find(struct ledger *ledger, const struct ledger_e
 /* The topic of the row's input record, the caller's to free; NULL = unknown. */
 MUST_CHECK bool ledger_refused_topic(struct ledger *ledger, const struct ledger_error_row *from,
                                      char **topic_out, struct err *err);
-
-/* Release 0.3 has refused the row. */
-MUST_CHECK bool ledger_refused_is_of_0_3(struct ledger *ledger, const struct ledger_error_row *from,
-                                         bool *is_out, struct err *err);
 
 /* [txn] The row is KEPT, and wanted from now on. */
 MUST_CHECK bool ledger_refused_want_one(struct ledger *ledger, const struct ledger_error_row *from,

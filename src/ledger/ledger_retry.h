@@ -32,8 +32,9 @@ MUST_CHECK bool ledger_retry_cancel(struct ledger *ledger, const char *topic, in
 MUST_CHECK bool ledger_retry_old_until(struct ledger *ledger, const char *topic, int64_t *batch_out,
                                        struct err *err);
 
-/* A lost or later ledger may have retried what the batches up to this one have set aside, or read
- * it again (D5, the state beside the offsets). 0 = there are no such batches. */
+/* The database may have what the batches up to this one have set aside: a lost or later ledger may
+ * have retried it, or read it again (D5, the state beside the offsets), or a person may have sent
+ * it again. 0 = there are no such batches. */
 MUST_CHECK bool ledger_retry_unsure_until(struct ledger *ledger, int64_t *batch_out,
                                           struct err *err);
 

@@ -1,10 +1,9 @@
 /* The user's tables are copied by SQL that is made from the file's schema: the file is attached,
- * but may only be read. */
+ * but may only be read. What the job has stored comes from a reader, which has today's schema. */
 #include "ledger/ledger_scratch.h"
 
 #include "base/mem.h"
 #include "ledger/ledger_internal.h"
-#include "ledger/ledger_origin.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -14,7 +13,8 @@
 /* What isn't the ledger's nor SQLite's own. A virtual table makes its shadow tables itself. */
 #define THEIRS(schema)                                                                             \
     "(SELECT rowid AS place, type, name, sql FROM " schema ".sqlite_schema WHERE sql NOT NULL "    \
-    "AND tbl_name NOT GLOB 'oncesink_*' AND name NOT GLOB 'sqlite_*' AND name NOT IN "             \
+    "AND tbl_name NOT GLOB 'oncesink_*' AND name NOT GLOB 'sqlite_*' "                             \
+    "AND name NOT GLOB 'oncesink_*' AND name NOT IN "                                              \
     "(SELECT name FROM pragma_table_list WHERE schema = '" schema "' AND type = 'shadow'))"
 
 /* Tables come first, then rows, then triggers. The short views for people may have given way to a
@@ -33,6 +33,15 @@ static const char COPY_SQL[] = "WITH theirs AS " THEIRS(
             "LIMIT %d', name, columns, columns, name, ?) FROM tables "
             "UNION ALL SELECT 4, place, sql FROM theirs WHERE type <> 'table') ORDER BY step, "
             "place)";
+
+/* The statements that copy the registries' answers, the job's state, and the tables' forms. */
+static const char STORED_SQL[] =
+    "SELECT group_concat(line, ';') FROM ("
+    "SELECT printf('INSERT INTO main.oncesink_schema VALUES (%Q, %Q, %Q, %d)', "
+    "registry, path, answer, wall_ms) AS line FROM oncesink_schema UNION ALL "
+    "SELECT printf('INSERT INTO main.oncesink_state VALUES (%Q, %Q, %Q, %d)', "
+    "kind, name, value, wall_ms) FROM oncesink_state UNION ALL "
+    "SELECT sql FROM sqlite_schema WHERE type = 'trigger' AND name GLOB 'oncesink_form_*')";
 
 /* What stands between the expressions of two columns, to join them with a comma. Parentheses around
  * every 50 keep the whole below SQLite's limit for the depth of an expression. */
@@ -92,86 +101,21 @@ static bool attach(struct ledger *ledger, struct err *err)
     return ok;
 }
 
-static bool check_job(struct ledger *ledger, const char *job, struct err *err)
-{
-    sqlite3_stmt *row = ledger_rows(ledger, err, "SELECT job FROM file.oncesink_ledger");
-    bool ok = true;
-
-    if (row == NULL) {
-        return ledger_error(ledger, err, "isn't a ledger; look at the path (ledger.path)");
-    }
-    while (ledger_next(ledger, row, &ok, err)) {
-        ok = strcmp(ledger_text(row, 0), job) == 0 ||
-             ledger_refuse_job(ledger, ledger_text(row, 0), job, err);
-    }
-    return ok;
-}
-
-/* What a schema registry has answered; ledgers of earlier versions don't have it. */
-static bool copy_answers(struct ledger *ledger, struct err *err)
-{
-    int code = sqlite3_table_column_metadata(ledger->db, "file", "oncesink_schema", NULL, NULL,
-                                             NULL, NULL, NULL, NULL);
-
-    return code != SQLITE_OK ||
-           ledger_exec(ledger,
-                       "INSERT INTO main.oncesink_schema SELECT * FROM file.oncesink_schema", err);
-}
-
-/* The answers are copied. An older file gets here what schema/0023_state.sql would give it. */
-static bool copy_state(struct ledger *ledger, int64_t schema, struct err *err)
-{
-    enum { STATE_SCHEMA = 23 };
-
-    if (schema >= STATE_SCHEMA) {
-        return ledger_exec(
-            ledger, "INSERT INTO main.oncesink_state SELECT * FROM file.oncesink_state", err);
-    }
-    return ledger_run(ledger, err,
-                      "INSERT INTO main.oncesink_state SELECT * FROM main.oncesink_schema "
-                      "WHERE registry IN ('source', 'deletes', 'alter') "
-                      "UNION ALL SELECT 'upgraded_from', '', ?, 0",
-                      schema);
-}
-
-/* The tables and the answers are copied. An older file gets here what its upgrade would note. */
-static bool copy_origin(struct ledger *ledger, struct err *err)
-{
-    int64_t schema;
-    bool ok;
-
-    if (!ledger_ask(ledger, &schema, err, "PRAGMA file.user_version")) {
-        return false;
-    }
-    if (schema <= 0) {
-        return ledger_damaged(ledger, err, "user_version");
-    }
-    if (schema <= LEDGER_SCHEMA_0_2) {
-        ok = ledger_run(ledger, err, "UPDATE main.oncesink_ledger SET upgraded_from = ?", schema);
-    } else {
-        ok = ledger_exec(ledger,
-                         "UPDATE main.oncesink_ledger "
-                         "SET upgraded_from = (SELECT f.upgraded_from FROM file.oncesink_ledger f)",
-                         err);
-    }
-    ok = ok && copy_state(ledger, schema, err) && ledger_origin_note_json(ledger, schema, err);
-    if (schema < LEDGER_ORIGIN_SCHEMA) {
-        return ok && ledger_origin_note(ledger, schema, err);
-    }
-    return ok &&
-           ledger_exec(ledger,
-                       "UPDATE main.oncesink_ledger "
-                       "SET origin = (SELECT f.origin FROM file.oncesink_ledger f);"
-                       "INSERT INTO main.oncesink_old_table SELECT * FROM file.oncesink_old_table",
-                       err);
-}
-
 static bool copy_tables(struct ledger *ledger, const char *job, bool whole, struct err *err)
 {
-    return attach(ledger, err) && check_job(ledger, job, err) && ledger_begin(ledger, err) &&
-           run_made(ledger, COPY_SQL, whole ? -1 : 1, err) && copy_answers(ledger, err) &&
-           copy_origin(ledger, err) && ledger_commit(ledger, err) &&
-           ledger_exec(ledger, "DETACH file", err) && ledger_check_job(ledger, NULL, err);
+    struct ledger *reader = NULL;
+    char *stored = NULL;
+    bool ok = ledger_open_beside(ledger->path, &reader, err) &&
+              ledger_check_job(reader, job, err) &&
+              ledger_take_text(reader, ledger_rows(reader, err, STORED_SQL), &stored, err);
+
+    ledger_close(reader);
+    ok = ok && attach(ledger, err) && ledger_begin(ledger, err) &&
+         run_made(ledger, COPY_SQL, whole ? -1 : 1, err) &&
+         (stored == NULL || ledger_exec(ledger, stored, err)) && ledger_commit(ledger, err) &&
+         ledger_exec(ledger, "DETACH file", err) && ledger_check_job(ledger, NULL, err);
+    free(stored);
+    return ok;
 }
 
 /* A start that died early leaves an empty file. */

@@ -6,8 +6,11 @@
 
 #include "ledger/ledger.h"
 
-/* This kind has a row, with an empty name, if release 0.5 or an older one has made the ledger. */
-#define STATE_UPGRADED_FROM "upgraded_from"
+/* This kind has the job's rule for partitioned copies (table/table_form.h). */
+#define STATE_PARTITIONED_KEY "partitioned_key"
+
+/* This kind has a row if pipeline.json = auto means library. */
+#define STATE_JSON "json"
 
 /* This kind has a row for each topic that has been ledger.topic. No pattern may read one. */
 #define STATE_LEDGER_TOPIC "ledger_topic"

@@ -13,7 +13,7 @@
 #include "change/change_order.h"
 #include "config/config_list.h"
 #include "table/append.h"
-#include "table/compat.h"
+#include "table/table_form.h"
 #include "table/headers.h"
 #include "table/jdbc.h"
 #include "table/later_events.h"
@@ -131,7 +131,7 @@ static void table_run_note_extras(struct table_run *table_run, struct target *ta
     if (settings->create_columns && append_add_columns(&target->ddl, target->def, change)) {
         table_run->needs_ddl = target->needs_ddl = true;
     }
-    if (!settings->create_columns || !compat_opens_envelopes(target->def)) {
+    if (!settings->create_columns || (target->def->form & FORM_KEEPS_ENVELOPE)) {
         return;
     }
     for (size_t i = 0; change->row.json != NULL && i < row->extra_count; i++) {

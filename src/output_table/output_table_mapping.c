@@ -2,7 +2,7 @@
 #include "output_table/output_table_internal.h"
 
 #include "config/config_inputs.h"
-#include "ledger/ledger_origin.h"
+#include "ledger/ledger_form.h"
 #include "ledger/ledger_state.h"
 #include "table/near_miss.h"
 
@@ -28,14 +28,10 @@ bool output_table_check_moves(struct output_table *table, const char *stored,
     return ok;
 }
 
-bool output_table_is_of_0_3(struct output_table *table, const char *name, bool *is_out,
+bool output_table_find_form(struct output_table *table, const char *name, unsigned *form_out,
                             struct err *err)
 {
-    enum ledger_origin origin = ORIGIN_TODAY;
-    bool ok = ledger_origin_of_table(table->ledger, name, true, &origin, err);
-
-    *is_out = origin != ORIGIN_TODAY;
-    return ok;
+    return ledger_form_find(table->ledger, name, table->sqlite == NULL, form_out, err);
 }
 
 /* The ledger knows a batch with records of these topics; NULL = of any. */

@@ -12,7 +12,7 @@
 #include "base/log.h"
 #include "base/strlist.h"
 #include "ledger/ledger_state.h"
-#include "table/compat.h"
+#include "table/table_form.h"
 
 #define STATE_SOURCE  "source"
 #define STATE_ALTER   "alter"
@@ -133,7 +133,7 @@ static bool source_store(struct output_table *table, struct topic_target *topic,
     return ok;
 }
 
-/* No row is staged for which the job would have to guess its rule (table/compat.h). */
+/* No row is staged for which the job would have to guess its rule (table/table_form.h). */
 static bool targets_check_partitioned(const struct targets *targets, struct err *err)
 {
     for (size_t i = 0; targets->partitioned_key == PARTITIONED_KEY_UNDECIDED && i < targets->count;
@@ -143,9 +143,9 @@ static bool targets_check_partitioned(const struct targets *targets, struct err 
         if (def != NULL && def->cache.has_used_source_key) {
             return err_set(
                 err, ERR_SETTINGS, 0,
-                "%s: nothing tells whether release 0.4 or 0.5 has filled this partitioned "
-                "table, and they find a row by different keys. After 0.5, set "
-                "output.table.partitioned.key = record; after 0.4, set it to primary",
+                "%s: nothing tells which key has found the rows of this partitioned table so far. "
+                "If the record's key alone has, set output.table.partitioned.key = record; if the "
+                "whole primary key has, set it to primary. The changelog says how to find out",
                 def->name);
         }
     }
@@ -240,8 +240,8 @@ bool output_table_merge_source(struct output_table *table, struct topic_target *
                  ledger_state_put(table->ledger, STATE_SOURCE, topic->topic, json, wall_ms, err),
                  err);
     }
-    source.keeps_old_forms = def != NULL && def->compat.release != RELEASE_TODAY;
-    source.lacks_soft_deletes = def != NULL && !compat_has_soft_deletes(def);
+    source.keeps_old_forms = def != NULL && def->form != 0;
+    source.lacks_soft_deletes = def != NULL && (def->form & FORM_DELETED_FIELD);
     *json_out = ok ? source_table_write(&source) : NULL;
     source_table_deinit(&source);
     free(stored);

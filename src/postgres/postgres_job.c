@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "base/strbuf.h"
 #include "config/config_inputs.h"
-#include "table/compat.h"
+#include "table/table_form.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -34,12 +34,11 @@
 /* postgres_job.tables, whether the job is shared or not. */
 #define TABLES_SQL "coalesce(offsets -> 0 -> 'tables', offsets -> 'tables', '[]')"
 
-/* The row's word for compat_partitioned_key; null before the first batch. Releases 0.4 and 0.5 have
- * stored none, but only 0.5 has stored the old tables. A member of 0.6 has stored its tables before
- * it wrote to them. */
+/* The row's word for table_form_partitioned_key; null before the first batch. A row may lack the
+ * word. A lone job with the key `old_tables` has then used the record's key, and one without it the
+ * primary key. Of a shared job nothing tells. */
 #define KEY_SQL                                                                                    \
-    "CASE WHEN ledger = '" SHARED "' THEN coalesce(nullif(offsets ->> 'partitioned_key', "         \
-    "'unknown'), CASE " TABLES_SQL " WHEN '[]' THEN 'undecided' ELSE 'unknown' END) "              \
+    "CASE WHEN ledger = '" SHARED "' THEN coalesce(offsets ->> 'partitioned_key', 'undecided') "   \
     "WHEN batch > 0 THEN coalesce(offsets -> 0 ->> 'partitioned_key', "                            \
     "CASE WHEN offsets -> 0 ? 'old_tables' THEN 'record' ELSE 'primary' END) END"
 
@@ -91,7 +90,7 @@ bool postgres_job_read(struct postgres *postgres, const char *job, bool wait,
     return true;
 }
 
-/* Release 0.3 wrote neither `began` nor the repeats: so any batch may have retried. */
+/* A row may lack `began` and the repeats. Then any batch may have retried. */
 bool postgres_job_read_inputs(struct postgres *postgres, const char *job,
                               struct postgres_job *found, struct ledger_inputs *inputs_out,
                               struct err *err)
@@ -127,23 +126,13 @@ bool postgres_job_read_inputs(struct postgres *postgres, const char *job,
     return true;
 }
 
-bool postgres_job_read_old_tables(struct postgres *postgres, const char *job, char **json_out,
-                                  bool *is_of_0_3_out, struct err *err)
+bool postgres_job_read_facts(struct postgres *postgres, const char *job, char **json_out,
+                             struct err *err)
 {
-    enum { OLD_TABLES, IS_OF_0_3 };
-    bool has_row;
-
-    if (!postgres_job_run(postgres,
-                          "SELECT offsets -> 0 ->> 'old_tables', offsets -> 0 -> 'began' IS NULL "
-                          "FROM oncesink_job",
-                          job, "", err)) {
+    if (!postgres_job_run(postgres, "SELECT max(offsets ->> 0) FROM oncesink_job", job, "", err)) {
         return false;
     }
-    has_row = postgres_row_count(postgres) > 0;
-    *is_of_0_3_out = has_row && postgres_is_true(postgres, 0, IS_OF_0_3);
-    *json_out = has_row && postgres_text(postgres, 0, OLD_TABLES)[0] != '\0'
-                    ? mem_text(postgres_text(postgres, 0, OLD_TABLES))
-                    : NULL;
+    *json_out = mem_text(postgres_text(postgres, 0, 0));
     return true;
 }
 
@@ -157,15 +146,15 @@ bool postgres_job_agree_on_key(struct postgres *postgres, const char *job,
     if (!postgres_job_run(postgres, "SELECT max(" KEY_SQL ") FROM oncesink_job", job, "", err)) {
         return false;
     }
-    key = compat_partitioned_key(postgres_text(postgres, 0, 0));
+    key = table_form_partitioned_key(postgres_text(postgres, 0, 0));
     if (key == PARTITIONED_KEY_AUTO) {
         key = ours != PARTITIONED_KEY_AUTO ? ours : PARTITIONED_KEY_RECORD;
-    } else if ((key == PARTITIONED_KEY_UNKNOWN || key == PARTITIONED_KEY_UNDECIDED) &&
+    } else if (key == PARTITIONED_KEY_UNDECIDED &&
                (ours == PARTITIONED_KEY_RECORD || ours == PARTITIONED_KEY_PRIMARY)) {
         char *sql =
             mem_print(POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
                       "UPDATE oncesink_job SET offsets = offsets || '{\"partitioned_key\":\"%s\"}'",
-                      compat_partitioned_word(ours));
+                      table_form_partitioned_word(ours));
 
         ok = postgres_job_run(postgres, sql, job, " AND ledger = '" SHARED "'; COMMIT", err);
         free(sql);
@@ -304,11 +293,11 @@ bool postgres_job_commit(struct postgres *postgres, const char *job, const struc
     for (size_t i = 0; i < inputs->count; i++) {
         job_open_item(&json, inputs, i);
         if (i == 0) {
-            strbuf_add(&json, ",\"retried\":%" PRId64 ",\"reread\":%" PRId64 ",\"old_tables\":%s",
+            strbuf_add(&json, ",\"retried\":%" PRId64 ",\"reread\":%" PRId64 ",\"forms\":%s",
                        now->repeats.retried, now->repeats.reread,
-                       now->old_tables != NULL ? now->old_tables : "[]");
+                       now->forms != NULL ? now->forms : "{}");
             strbuf_add(&json, ",\"partitioned_key\":\"%s\",\"tables\":%s",
-                       compat_partitioned_word(now->partitioned_key), now->tables);
+                       table_form_partitioned_word(now->partitioned_key), now->tables);
         }
         strbuf_add(&json, "}");
     }
@@ -327,7 +316,7 @@ bool postgres_job_commit(struct postgres *postgres, const char *job, const struc
     return ok;
 }
 
-/* The items keep their order and their other keys, which also tell the release that wrote them. */
+/* The items keep their order and their other keys, which upgrade_job_row reads. */
 bool postgres_job_commit_offsets(struct postgres *postgres, const char *job,
                                  const struct ledger_inputs *inputs, int64_t reread,
                                  struct err *err)
@@ -357,18 +346,17 @@ bool postgres_job_commit_offsets(struct postgres *postgres, const char *job,
 #define ALL_TABLES_SQL                                                                             \
     "(SELECT jsonb_agg(DISTINCT i) FROM jsonb_array_elements(" TABLES_SQL " || added) i)"
 
-/* Each member knows only some of the tables, so none takes any away. KEY_SQL depends on the tables,
- * so its word is stored with them. */
+/* Each member knows only some of the tables, so none takes any away. */
 bool postgres_job_add_tables(struct postgres *postgres, const char *job, const char *tables,
                              bool is_start, struct err *err)
 {
-    char *sql = mem_print(
-        POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
-        "UPDATE oncesink_job SET offsets = CASE ledger WHEN '" SHARED "' THEN offsets - 'is_new' "
-        "|| jsonb_build_object('partitioned_key', " KEY_SQL ", 'tables', " ALL_TABLES_SQL ") "
-        "ELSE jsonb_set(offsets, '{0,tables}', " ALL_TABLES_SQL ") END "
-        "FROM (SELECT jsonb '%s' AS added) a",
-        tables);
+    char *sql = mem_print(POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
+                          "UPDATE oncesink_job SET offsets = CASE ledger WHEN '" SHARED
+                          "' THEN offsets - 'is_new' "
+                          "|| jsonb_build_object('tables', " ALL_TABLES_SQL ") "
+                          "ELSE jsonb_set(offsets, '{0,tables}', " ALL_TABLES_SQL ") END "
+                          "FROM (SELECT jsonb '%s' AS added) a",
+                          tables);
     char *rest =
         mem_print(" AND %s AND NOT " TABLES_SQL " @> added; COMMIT",
                   is_start ? "batch > 0 AND NOT offsets ? 'is_new'" : "ledger = '" SHARED "'");
@@ -450,8 +438,7 @@ bool postgres_job_find_ahead(struct postgres *postgres, const struct config *con
     return true;
 }
 
-/* Releases before 0.4 stop at the other ledger's name, if the batch is above 0. Their
- * oncesink-recover can't read these offsets, so it doesn't go on from them either. */
+/* A process that runs alone stops at the other ledger's name, if the batch is above 0. */
 bool postgres_job_commit_shared(struct postgres *postgres, const char *job,
                                 enum partitioned_key key, const char *mapping, struct err *err)
 {
@@ -464,7 +451,7 @@ bool postgres_job_commit_shared(struct postgres *postgres, const char *job,
         "'mapping', CASE WHEN batch > 0 THEN " MAPPING_SQL " ELSE %s END) || CASE "
         "WHEN batch = 0 OR offsets ? 'is_new' THEN jsonb '{\"is_new\":true}' ELSE '{}' END "
         "|| jsonb_strip_nulls(jsonb_build_object('upserts', offsets -> 'upserts'))",
-        compat_partitioned_word(key), text);
+        table_form_partitioned_word(key), text);
     bool ok = postgres_job_run(postgres, sql, job, "; COMMIT", err);
 
     free(text);

@@ -42,8 +42,8 @@ struct postgres_job {
     struct rows_written written;
     char incarnation[INCARNATION_SIZE];
     struct ledger_repeats repeats; /* only postgres_job_read_inputs reads them */
-    const char *old_tables; /* of ledger_origin_export, only for postgres_job_commit; NULL = none */
-    enum partitioned_key partitioned_key; /* the job's (table/compat.h), likewise */
+    const char *forms; /* of ledger_form_export, only for postgres_job_commit; NULL = none */
+    enum partitioned_key partitioned_key; /* the job's (table/table_form.h), likewise */
     const char *tables;  /* likewise: which topic fills which, as [{"topic":"a","oid":1},…] */
     const char *mapping; /* likewise (table/stored_mapping.h); NULL = the row keeps its own */
     bool has_table;
@@ -61,12 +61,12 @@ MUST_CHECK bool postgres_job_read_inputs(struct postgres *postgres, const char *
                                          struct postgres_job *found,
                                          struct ledger_inputs *inputs_out, struct err *err);
 
-/* The old tables of the last postgres_job_commit; the caller frees them. NULL: release 0.3 or 0.4
- * has written the row, and *is_of_0_3_out tells which. The row must have a batch. */
-MUST_CHECK bool postgres_job_read_old_tables(struct postgres *postgres, const char *job,
-                                             char **json_out, bool *is_of_0_3_out, struct err *err);
+/* The first item of the row's offsets, which has the facts about the whole job, as JSON; the caller
+ * frees it. The row must have a batch. */
+MUST_CHECK bool postgres_job_read_facts(struct postgres *postgres, const char *job, char **json_out,
+                                        struct err *err);
 
-/* The job's rule for partitioned copies (table/compat.h). `ours`: what the ledger has. That counts
+/* The job's rule for partitioned copies (table/table_form.h). `ours`: what the ledger has. That counts
  * if the row doesn't tell, and a shared job's row then gets it for the other members. */
 MUST_CHECK bool postgres_job_agree_on_key(struct postgres *postgres, const char *job,
                                           enum partitioned_key ours, enum partitioned_key *key_out,

@@ -421,7 +421,7 @@ void postgres_writer_read_rows(struct postgres_writer *writer)
     writer->lines = rows_lines(rows);
     writer->rows = mem_grow(NULL, rows->count + 1, sizeof(*writer->rows));
     for (size_t row = 0; row < rows->count; row++) {
-        /* Release 0.3 has staged deletes that can find no row. */
+        /* A staged section without roles may have deletes that can find no row. */
         bool is_void = rows->roles == NULL && !writer_has_key(writer) &&
                        rows_op(rows, writer->lines[row]) == ROWS_DELETE;
 

@@ -51,7 +51,7 @@ MUST_CHECK bool postgres_offset_note_upserts(struct postgres *postgres, const ch
                                              const struct strlist *tables, bool has_upsert,
                                              struct err *err);
 
-/* Reads that note. Release 0.6 and jobs that run alone write none. So without a note, it is true if
+/* Reads that note. A job that has run alone has written none. So without a note, it is true if
  * the job `had_batch`, and an offset of the table's topics isn't 0. */
 MUST_CHECK bool postgres_offset_has_upsert(struct postgres *postgres, const char *job,
                                            const char *table, const struct strlist *topics,

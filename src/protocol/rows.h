@@ -77,7 +77,7 @@ enum rows_role {
     ROWS_VALUE = '-',
     ROWS_KEY = 'k',
     ROWS_VERSION = 'v',
-    ROWS_FIELD = 'f', /* a value, though its column is named kafka_deleted (table/compat.h) */
+    ROWS_FIELD = 'f', /* a value, though its column is named kafka_deleted (FORM_DELETED_FIELD) */
     ROWS_MARK = 'd',  /* a delete sets it, and keeps the row */
 };
 

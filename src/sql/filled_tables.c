@@ -5,7 +5,7 @@
 #include "sql/filled_tables.h"
 
 #include "base/mem.h"
-#include "ledger/ledger_origin.h"
+#include "ledger/ledger_form.h"
 #include "sql/user_sql_internal.h"
 
 #include <stdlib.h>
@@ -143,7 +143,7 @@ bool filled_tables_empty(struct ledger *ledger, const struct filled_tables *tabl
     for (size_t i = 0; ok && i < tables->count; i++) {
         const struct filled_table *table = &tables->items[i];
 
-        ok = ledger_origin_forget(ledger, table->name, false, err);
+        ok = ledger_form_forget(ledger, table->name, false, err);
         if (table->has_changed) {
             ok = ok && table_execute(ledger, "DROP TABLE \"%w\"", table->name, err);
             continue;

@@ -38,7 +38,7 @@ MUST_CHECK bool filled_tables_count_rows(struct ledger *ledger, const char *tabl
                                          struct err *err);
 
 /* [txn] Deletes their rows. A table whose definition has changed is dropped: the next start makes
- * it as the text says. Either way a table gets today's rules (ledger_origin.h). */
+ * it as the text says. Either way a table loses its form (ledger_form.h). */
 MUST_CHECK bool filled_tables_empty(struct ledger *ledger, const struct filled_tables *tables,
                                     struct err *err);
 

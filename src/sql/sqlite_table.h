@@ -30,8 +30,7 @@ MUST_CHECK bool sqlite_table_describe(struct sqlite_tables *tables, const char *
 
 struct table_catalog sqlite_tables_catalog(struct sqlite_tables *tables);
 
-/* For a table that release 0.2 and then 0.3 have filled: warns if it has keys in the forms of
- * both. */
+/* For a table with FORM_MIXED_KEYS: warns if it has keys in two forms. */
 void sqlite_table_warn_of_two_forms(const struct sqlite_tables *tables,
                                     const struct table_def *def);
 

@@ -36,8 +36,8 @@ static void cell_pad_time(struct cell *cell)
 /* In a table that doesn't pad: only the binlog's spelling has a fraction that ends in a zero. */
 static bool time_may_miss(const struct table_def *def, struct bytes time)
 {
-    return def->compat.pads_times ? time.size < PADDED_SIZE
-                                  : time.at[SECONDS_SIZE] == '.' && time.at[time.size - 2] == '0';
+    return def->pads_times ? time.size < PADDED_SIZE
+                           : time.at[SECONDS_SIZE] == '.' && time.at[time.size - 2] == '0';
 }
 
 static void warn_of_spelling(const struct table_def *def, struct column *column, struct bytes time)
@@ -63,12 +63,12 @@ static void cells_pad_times(const struct sqlite_tables *tables, const struct top
         const struct source_field *field;
         enum field_kind kind;
 
-        if (!(def->compat.pads_times || finds_row) || !cell_is_time(&cells[i])) {
+        if (!(def->pads_times || finds_row) || !cell_is_time(&cells[i])) {
             continue;
         }
         field = row_source_field(&topic->drift.source, def, &def->columns[i]);
         kind = field != NULL ? field->kind : FIELD_ANY;
-        if (def->compat.pads_times && kind == FIELD_INSTANT) {
+        if (def->pads_times && kind == FIELD_INSTANT) {
             cell_pad_time(&cells[i]);
         } else if (finds_row && (kind == FIELD_INSTANT || kind == FIELD_ANY)) {
             warn_of_spelling(def, &def->columns[i], cells[i].text);
@@ -81,7 +81,7 @@ void sqlite_table_pad_times(const struct sqlite_tables *tables, const struct top
 {
     const struct table_def *def = topic->target->def;
 
-    if (def->is_appended || !(def->compat.pads_times || drift_is_of_mysql(&topic->drift))) {
+    if (def->is_appended || !(def->pads_times || drift_is_of_mysql(&topic->drift))) {
         return;
     }
     cells_pad_times(tables, topic, row->key, row->cells);

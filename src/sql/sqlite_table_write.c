@@ -9,7 +9,7 @@
 #include "sql/sqlite_table_internal.h"
 
 #include "base/strbuf.h"
-#include "table/compat.h"
+#include "table/table_form.h"
 #include "table/soft_delete.h"
 #include "table/version_guard.h"
 
@@ -333,7 +333,7 @@ static void bind_cell(sqlite3_stmt *statement, int at, const struct table_def *d
                       const struct column *column, const struct cell *cell)
 {
     sqlite3_uint64 size = (sqlite3_uint64)cell->text.size;
-    bool keeps_digits = column->kind == COLUMN_TEXT && compat_keeps_digits(def);
+    bool keeps_digits = column->kind == COLUMN_TEXT && !(def->form & FORM_SHORT_NUMBERS);
 
     if (!cell_has_value(cell)) {
         sqlite3_bind_null(statement, at);

@@ -6,7 +6,7 @@
 #include "formats/json_writer.h"
 #include "protocol/rows.h"
 #include "table/cell_warnings.h"
-#include "table/compat.h"
+#include "table/table_form.h"
 #include "table/ddl.h"
 #include "table/logical_type_time.h"
 
@@ -263,7 +263,7 @@ static OUT_OF_LINE const char *cell_convert(struct cell *cell, const struct cell
                                            [LOGICAL_DOCUMENT] = CELL_TEXT,
                                            [LOGICAL_BYTES] = CELL_BYTES};
     struct conversion conversion = {.kind = column->kind,
-                                    .keeps_times = compat_keeps_times(rules->def),
+                                    .keeps_times = (rules->def->form & FORM_RAW_TIMES),
                                     .shape = column->shape,
                                     .makes_numbers = !in_key && column_makes_numbers(column),
                                     .refuses_text = column_refuses_text(rules->def, column, in_key),
@@ -283,7 +283,7 @@ static OUT_OF_LINE const char *cell_convert(struct cell *cell, const struct cell
         warn_of_placeholder(rules->def, column);
         type = NULL;
     }
-    if (!compat_takes_types(rules->def, column, in_key, rules->settings)) {
+    if (!table_form_takes_types(rules->def, column, in_key, rules->settings)) {
         type = NULL;
     }
     cell_warn_of_scale(rules->def, column, field.type);

@@ -34,7 +34,7 @@ enum logical_form {
 
 struct conversion {
     enum column_kind kind; /* of the column, or of its items */
-    bool keeps_times;      /* times stay numbers in text, JSON and untyped columns (compat.h) */
+    bool keeps_times;      /* the table has FORM_RAW_TIMES */
     enum column_shape shape;
     bool makes_numbers; /* the column reads a text of digits as a decimal number */
     bool refuses_text;  /* the column takes only numbers */

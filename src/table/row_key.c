@@ -8,7 +8,7 @@
 
 #include "base/log.h"
 #include "protocol/rows.h"
-#include "table/compat.h"
+#include "table/table_form.h"
 
 #include <math.h>
 #include <yyjson.h>
@@ -104,7 +104,7 @@ static const char *key_surplus_field(const struct row_builder *builder, const st
     const struct table_def *def = builder->def;
     yyjson_obj_iter names = yyjson_obj_iter_with(builder->change->key.json);
 
-    if (key_has_source(def, key, FROM_KEY) || (key->count == 1 && compat_keeps_whole_key(def))) {
+    if (key_has_source(def, key, FROM_KEY) || (key->count == 1 && (def->form & FORM_WHOLE_KEY))) {
         return NULL;
     }
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
@@ -307,7 +307,7 @@ bool row_builder_can_move(const struct row_builder *builder, const struct change
     if (builder->def->parts[FROM_DELETED] != NULL && builder->def->key_count > 1) {
         return false;
     }
-    return builder->finding == FIND_BY_KEY && !compat_keeps_whole_key(builder->def) &&
+    return builder->finding == FIND_BY_KEY && !(builder->def->form & FORM_WHOLE_KEY) &&
            !key_is_generated(builder->def, key) && key_fits(builder, key, new_key);
 }
 
@@ -412,7 +412,7 @@ static const char *fill_whole_key(struct row_builder *builder, struct cell *cell
     const struct bytes record_key = builder->change->record->key;
     yyjson_val scalar = {0};
 
-    if (compat_keeps_whole_key(builder->def)) {
+    if (builder->def->form & FORM_WHOLE_KEY) {
         return cell_fill_text(cell, builder->def, column, true, record_key);
     }
     if (may_warn_of_key(builder)) {
@@ -464,11 +464,11 @@ static bool fill_key_column(struct row_builder *builder, struct cell *cell, stru
     const struct table_def *def = builder->def;
     bool is_only =
         builder->row->key->count == 1 && !change_part_is_null(key) &&
-        (field_map_key(def) == NULL || !yyjson_is_obj(key->json) || compat_keeps_whole_key(def));
+        (field_map_key(def) == NULL || !yyjson_is_obj(key->json) || (def->form & FORM_WHOLE_KEY));
     struct field field = {0};
     const char *fault;
 
-    if (!(is_only && compat_keeps_whole_key(def))) {
+    if (!(is_only && (def->form & FORM_WHOLE_KEY))) {
         field = row_part_field(def, key, column);
     }
     if (field.json != NULL && key == &builder->change->key && may_warn_of_key(builder)) {
@@ -477,7 +477,8 @@ static bool fill_key_column(struct row_builder *builder, struct cell *cell, stru
     if (field.json == NULL && !is_only) {
         field = row_part_field(def, value, column);
     }
-    if (is_only && yyjson_is_str(field.json) && compat_parses_key(def, column)) {
+    if (is_only && yyjson_is_str(field.json) && (def->form & FORM_PARSED_KEY) &&
+        column->kind == COLUMN_JSON && !column->is_list) {
         fault = cell_fill_text(cell, def, column, true,
                                (struct bytes){.at = yyjson_get_str(field.json),
                                               .size = (int64_t)yyjson_get_len(field.json)});

@@ -79,9 +79,8 @@ static bool builder_key_has(const struct row_builder *builder, size_t column)
     return row_part_field(def, &builder->change->key, &def->columns[column]).json != NULL;
 }
 
-/* Without the setting, the log says once which key the job takes. If the job's rule is unknown,
- * that is the primary key: it may leave an old row, but it never overwrites another one. If the
- * rule is undecided, output_table_store sees has_used_source_key, and stops the job. */
+/* Without the setting, the log says once which key the job takes. If the job's rule is undecided,
+ * output_table_store sees has_used_source_key, and stops the job. */
 static bool builder_takes_record_key(const struct row_builder *builder)
 {
     enum partitioned_key setting = builder->source->settings->partitioned_key;
@@ -102,17 +101,9 @@ static bool builder_takes_record_key(const struct row_builder *builder)
                    "output.table.partitioned.key = primary",
                    table);
     } else if (rule == PARTITIONED_KEY_PRIMARY) {
-        log_notice(
-            "%s: the whole primary key identifies a row, as in release 0.4. If no two rows of the "
-            "source share a record's key, you may set output.table.partitioned.key = record",
-            table);
-    } else if (rule == PARTITIONED_KEY_UNKNOWN) {
-        warning_say(WARN_UNKNOWN_PARTITIONED_KEY, builder->def->subject,
-                    "%s: nothing tells whether release 0.4 or 0.5 has filled this partitioned "
-                    "table. The whole primary key identifies a row, as in 0.4, so updates and "
-                    "deletes may leave old rows. After 0.5, set output.table.partitioned.key "
-                    "= record; after 0.4, set it to primary",
-                    table);
+        log_notice("%s: the whole primary key identifies a row in this job. If no two rows of the "
+                   "source share a record's key, you may set output.table.partitioned.key = record",
+                   table);
     }
     return is_record;
 }

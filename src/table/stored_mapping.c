@@ -276,11 +276,11 @@ static bool moves_add_table(struct moves *moves, const struct target *old, const
     const size_t old_prefix = old->schema == NULL ? 0 : strlen(old->schema) + 1;
     const char *name = now->sql_name + (now->schema == NULL ? 0 : strlen(now->schema) + 1);
 
-    if (moves->def->compat.release != RELEASE_TODAY) {
+    if (moves->def->form != 0 && !moves->def->dialect->is_ledger) {
         return err_set(
             err, ERR_SETTINGS, 0,
             "the new mapping would rename the table %s. But the job knows only by that name "
-            "that it has the forms of release 0.3: use output.table.rename for its columns",
+            "that it keeps an older form: use output.table.rename for its columns",
             old->name);
     }
     if (strcmp(old->sql_name + old_prefix, name) != 0) {

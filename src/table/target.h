@@ -77,7 +77,7 @@ struct targets {
     size_t count;
     struct topic_target **topics; /* by name */
     size_t topic_count;
-    enum partitioned_key partitioned_key; /* the job's, for the setting's `auto` (compat.h) */
+    enum partitioned_key partitioned_key; /* the job's, for the setting's `auto` (table_form.h) */
     uint64_t mapping_id;                  /* as stored_mapping_id */
     bool hides_moves;                     /* as stored_mapping_hides_moves */
     bool needs_ranks;                     /* a definition has changed */
@@ -128,7 +128,7 @@ MUST_CHECK bool target_check_created(struct target *target, struct err *err);
  * that compare as text, and of time columns after a takeover. */
 void target_warn_of_new_columns(const struct target *target, const struct dialect *dialect);
 
-/* The schema cache to pass to change_read; NULL for a table of release 0.2. */
+/* The schema cache to pass to change_read; NULL for a table with FORM_KEEPS_ENVELOPE. */
 struct change_schemas *target_schemas(struct target *target);
 
 /* The DDL that creates the missing table or columns; the caller frees it. */

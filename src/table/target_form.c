@@ -2,7 +2,7 @@
  * fields are the members of its envelope. That suits a log of events, and no copy of a table. */
 #include "table/target.h"
 
-#include "table/compat.h"
+#include "table/table_form.h"
 
 #include <yyjson.h>
 
@@ -108,7 +108,7 @@ bool target_takes_form(struct target *target, const struct table_settings *setti
     bool keeps_envelope;
 
     if (form == NULL || settings->rules == TABLE_RULES_APPEND ||
-        (def != NULL && !compat_opens_envelopes(def))) {
+        (def != NULL && (def->form & FORM_KEEPS_ENVELOPE))) {
         return true;
     }
     keeps_envelope = def != NULL &&

@@ -20,7 +20,7 @@
 
 /* Each has one message. oncesink-troubleshooting(7) has its cause and its fix. */
 enum warning {
-    /* release 0.7 has counted these */
+    /* those of oncesink_copy_warnings_total */
     WARN_DRIFT,
     WARN_ERASED_VALUE,
     WARN_UNKNOWN_OLD_KEY,
@@ -35,7 +35,6 @@ enum warning {
     WARN_SERIAL_KEY,
     WARN_CHANGE_AS_NEW_ROW,
     WARN_SKIPPED_TOMBSTONES,
-    WARN_UNKNOWN_PARTITIONED_KEY,
     WARN_PARTIAL_KEY,
     WARN_TIME_SPELLING,
     WARN_CUT_VALUES,
@@ -59,7 +58,6 @@ enum warning {
     WARN_TEXT_VERSION,
     WARN_MERGED_ROWS,
     WARN_MERGED_RECORDS,
-    WARN_SHARED_TABLE,
     WARN_DUPLICATES_STAY,
     WARN_BOOLEAN_DELETED,
     WARN_SPARED_ROWS,

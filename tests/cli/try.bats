@@ -534,7 +534,7 @@ FORMATS
     done
 }
 
-@test "two topics get one table by its name, and by a placeholder only if a release has made it" {
+@test "two topics get one table by its name, and never by a placeholder" {
     : >p.sql
     printf '{"topic":"%s","payload":{"n":1}}\n' Users users >sample
     run_it --try -X input.topics=Users,users -X output.table=users
@@ -544,8 +544,7 @@ FORMATS
     make_ledger orders.db 19
     sqlite3 orders.db 'CREATE TABLE users (n)'
     run_it --try -X input.topics=Users,users -X 'output.table={topic}'
-    [[ $status -eq 0 && ${#lines[@]} -eq 2 ]]
-    [ "$(grep -c 'warning.*the same table' <<<"$complaints")" -eq 1 ]
+    [[ $status -eq 78 && $complaints == *"the same table"* ]]
 }
 
 @test "json() writes the letter for its escape" {

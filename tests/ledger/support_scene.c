@@ -55,12 +55,12 @@ static void scene_make_table(const struct scene *scene)
     if (scene->before != NULL) {
         tell(&place, scene->before);
     }
+    if (scene->noted != NULL) {
+        tell(&place, scene->noted);
+    }
     if (scene->schema != 0) {
         ledger = must_open(&place);
         must_start(ledger, "0000000a");
-    }
-    if (scene->upgraded != NULL) {
-        tell(&place, scene->upgraded);
     }
     free(create);
 }

@@ -12,10 +12,10 @@
 enum { SCENE_RECORDS_MAX = 8, SCENE_WARNINGS_MAX = 3 };
 
 struct scene {
-    const char *table;    /* what follows CREATE TABLE t; NULL = the table is missing */
-    const char *before;   /* more SQL, before the job starts */
-    int schema;           /* of the ledger that has it then, played once; 0 = today's */
-    const char *upgraded; /* more SQL, after that ledger's upgrade */
+    const char *table;  /* what follows CREATE TABLE t; NULL = the table is missing */
+    const char *before; /* more SQL, before the job starts */
+    int schema;         /* of the ledger that has it then, played once; 0 = today's */
+    const char *noted;  /* more SQL, before that ledger's upgrade */
     struct table_settings settings;
     bool is_retry;
     bool is_one_millisecond;          /* all records have the timestamp SQL_TIME_MS */

@@ -2,6 +2,7 @@
 #include "support_ledger.h"
 
 #include "ledger/ledger_refused.h"
+#include "ledger/ledger_retry.h"
 #include "ledger/ledger_edit.h"
 
 #include <setjmp.h>
@@ -52,9 +53,8 @@ static void rows_of_schema_19_are_made_from_their_json_if_that_is_safe(void **st
     struct buffer text = {0};
     struct err err = {0};
     struct ledger *ledger;
-    const struct ledger_record topic = {.topic = "a", .partition = -1, .offset = -1};
-    const struct ledger_record named = {.topic = "a", .partition = 0, .offset = 2};
-    struct ledger_left_out left_out = {0};
+    int64_t unsure_until = 0;
+    int64_t unfit = 0;
     int64_t fit = 0;
 
     (void)state;
@@ -73,18 +73,14 @@ static void rows_of_schema_19_are_made_from_their_json_if_that_is_safe(void **st
          "SELECT 's', *" REST "FROM given;"
          "UPDATE oncesink_refused_row SET partition = 0, offset = position WHERE topic = 'a'");
     ledger = must_open(&place);
-    must(ledger_refused_reasons(ledger, NULL, 0, count_rows, &fit, &left_out, &err));
-    assert_int_equal(fit, 0);
-    assert_int_equal(left_out.unnamed, 3);
-    assert_int_equal(left_out.unfit, 4);
+    must(ledger_retry_unsure_until(ledger, &unsure_until, &err));
+    assert_int_equal(unsure_until, 3); /* a person may have sent their records again */
+    must(ledger_refused_reasons(ledger, NULL, 0, count_rows, &fit, &unfit, &err));
+    assert_int_equal(fit, 3);
+    assert_int_equal(unfit, 4);
     must(ledger_begin(ledger, &err));
     must(ledger_refused_want(ledger, NULL, 0, &err));
-    must(ledger_refused_want(ledger, &topic, 0, &err));
-    must(ledger_refused_want(ledger, &named, 0, &err));
     must(ledger_commit(ledger, &err));
-    assert_int_equal(
-        ask_integer(&place, "SELECT sum(position) FROM oncesink_refused_row WHERE retry = 0"), 2);
-    tell(&place, "UPDATE oncesink_refused_row SET retry = 0 WHERE row IS NOT NULL");
     must(ledger_refused_load(ledger, append_packed, &text, &err));
     buffer_put(&text, "", 1);
     assert_string_equal(text.at, "s.t\tz\ta\n0 0 0\ta\\tb\\\\N\\n\\r\t\\N\n\n"

@@ -160,7 +160,7 @@ static void what_is_no_ledger_of_the_job_is_refused(void **state)
     tell(&other, "CREATE TABLE t (a)");
     assert_false(ledger_scratch_open(other.path, "job", true, &scratch, &err));
     assert_int_equal(err.kind, ERR_LEDGER);
-    assert_non_null(strstr(err.text, "isn't a ledger"));
+    assert_non_null(strstr(err.text, "not a ledger"));
     assert_false(ledger_scratch_open(place.directory, "job", true, &scratch, &err));
     assert_int_equal(err.kind, ERR_LEDGER);
 }

@@ -93,7 +93,6 @@ static void open_whole(const struct release *release)
     assert_string_equal(ledger_identity(ledger)->uuid, release->uuid);
     assert_int_equal(ledger_identity(ledger)->batch, release->batch);
     assert_int_equal(ledger_identity(ledger)->settled, release->settled);
-    assert_true(ledger_identity(ledger)->from_schema_3);
     assert_string_equal(ledger_identity(ledger)->codec, "none");
     assert_int_equal(ask_integer(&place, "SELECT records FROM totals"), release->records);
     assert_int_equal(ask_integer(&place, "SELECT sum(next_offset) FROM lag"), release->next);

@@ -1,4 +1,4 @@
-/* A table keeps the results of the release that has filled it: each rule of table/compat.h. */
+/* A table keeps the results of the release that has filled it: each bit of table/table_form.h. */
 #include "support_scene.h"
 
 #include <setjmp.h>
@@ -11,7 +11,10 @@
 #define OLD   .schema = 19 /* 0.3 */
 
 /* A table of 0.3 with which 0.4 has gone on. */
-#define THROUGH_0_4 OLD, .upgraded = "DELETE FROM oncesink_old_table"
+#define THROUGH_0_4                                                                                \
+    .schema = 22, .noted =                                                                         \
+                      "UPDATE oncesink_ledger SET origin = 19; CREATE TRIGGER oncesink_origin_t "  \
+                      "AFTER UPDATE OF oncesink_origin ON t BEGIN SELECT 1; END"
 
 #define BY_TEXT     "(id TEXT PRIMARY KEY, a)"
 #define WRAPPED_KEY "{'schema':{},'payload':{'id':1}}"

@@ -5,9 +5,11 @@ of the job reads all three with the same release, undisturbed: its tables are wh
 The job's folder keeps these as whole.json, and the database as it was after the kill as database.sql.
 """
 
+import contextlib
 import dataclasses
 import json
 import pathlib
+import sqlite3
 import subprocess
 import uuid
 
@@ -102,6 +104,14 @@ def table_cases(release):
     if release in ("0.3", "0.4", "0.5"):
         return SINCE_0_3
     return SINCE_0_6 if release in ("0.6", "0.7") else TABLE_CASES
+
+
+def undo_upgrade(service, sql):
+    """Takes back the schema's step 30, and runs `sql`. The next program then runs ledger/upgrade.c."""
+    service.close_ledger()
+    with contextlib.closing(sqlite3.connect(service.ledger, isolation_level=None)) as ledger:
+        ledger.executescript("DROP VIEW oncesink_table_forms; CREATE TABLE oncesink_old_table (in_database, name);"
+                             f"PRAGMA user_version = 29; {sql}")
 
 
 class TableJob:

@@ -11,9 +11,6 @@
  * Rows that the database has refused are marked in the same way. They never come back from an error
  * topic, which has only a text for people: their records there name those that the ledger has.
  *
- * Release 0.3 advised to send the record of a refused row again. So its rows are retried only one
- * by one, by their offsets.
- *
  * A ledger that was rebuilt or restored may not know what was retried (D5, the state beside the
  * offsets). Such records are left out, unless a person says that their rows are missing. So are the
  * records of a deleted topic, if their offsets could replace rows of the new one (old_rows.h). */
@@ -81,7 +78,7 @@ static void take_count(void *arg, const char *reason, int64_t count)
 
 static int64_t count_told(const struct retrying *it)
 {
-    return it->records + it->rows + it->of_0_3.unfit + it->of_0_3.unnamed;
+    return it->records + it->rows + it->unfit;
 }
 
 static int64_t count_found(const struct retrying *it)
@@ -100,14 +97,10 @@ static bool count_after(const struct retrying *it, const struct ledger_record *w
                         int64_t *count_out, struct err *err)
 {
     struct ledger *ledger = it->survey->ledger;
-    struct ledger_left_out of_0_3 = {0};
-    bool ok;
 
     *count_out = 0;
-    ok = ledger_retry_reasons(ledger, which, batch, take_count, count_out, err) &&
-         ledger_refused_reasons(ledger, which, batch, take_count, count_out, &of_0_3, err);
-    *count_out += of_0_3.unfit + of_0_3.unnamed;
-    return ok;
+    return ledger_retry_reasons(ledger, which, batch, take_count, count_out, err) &&
+           ledger_refused_reasons(ledger, which, batch, take_count, count_out, count_out, err);
 }
 
 static bool count_kept(struct retrying *it, const struct ledger_record *which, struct err *err)
@@ -119,7 +112,7 @@ static bool count_kept(struct retrying *it, const struct ledger_record *which, s
     int64_t of_today;
 
     if (!ledger_retry_reasons(ledger, which, until, take_records, it, err) ||
-        !ledger_refused_reasons(ledger, which, until, take_rows, it, &it->of_0_3, err) ||
+        !ledger_refused_reasons(ledger, which, until, take_rows, it, &it->unfit, err) ||
         !count_after(it, which, 0, &all, err) ||
         !count_after(it, which, retry_old_until(it, which->topic), &of_today, err)) {
         return false;
@@ -283,7 +276,8 @@ static void tell_errors(const struct retrying *it)
                          "ledger: it reads them again by itself"},
         {it->unsure,
          "left out, as the database may have their rows: a ledger that is lost may have "
-         "retried them. Look there. If a row is missing, name its record with --record, "
+         "retried them, or a person may have sent their records again. Look there. If a row is "
+         "missing, name its record with --record, "
          "and add --assume missing"},
         {it->old, "left out, as their topic was recreated since. The table compares "
                   "kafka_offset, so they could replace rows of the new topic. Insert them "
@@ -294,13 +288,8 @@ static void tell_errors(const struct retrying *it)
                       "the SQL without --record"},
         {it->rows_gone, "left out, as they are refused rows that the ledger no longer has whole. "
                         "Insert them yourself: their error records have the values"},
-        {it->of_0_3.unnamed,
-         "left out, as release 0.3 has refused these rows, and somebody may have sent their "
-         "records again. Look in the table. If a row is missing, name its record, or its place in "
-         "the dead-letter topic: --record 'TOPIC[PARTITION]:OFFSET'"},
-        {it->of_0_3.unfit,
-         "left out, as an earlier version has refused these rows, and the job has read "
-         "their records again since, or they had bytes that are no text"},
+        {it->unfit, "left out, as an earlier version has refused these rows, and the job has read "
+                    "their records again since, or they had bytes that are no text"},
         {it->others, "left out, as this job hasn't set them aside"},
     };
     char number[NUMBER_SIZE];

@@ -3,18 +3,18 @@
  *
  *     where the job began     the row has it, too
  *     what was retried        the row only tells up to which batch that may have happened
- *     tables of release 0.3   the row has them, unless release 0.4 has written it
+ *     the tables' forms       the row has them, or upgrade_job_row finds them
  *     tables that SQL reads   a person must fill them
  *
  * What can't be brought back is told on stderr. */
 #include "recover/reconstruct.h"
 
 #include "base/advice.h"
-#include "base/strbuf.h"
-#include "formats/json_writer.h"
+#include "base/mem.h"
 #include "ledger/ledger_database.h"
 #include "ledger/ledger_edit.h"
-#include "ledger/ledger_origin.h"
+#include "ledger/ledger_form.h"
+#include "ledger/upgrade.h"
 #include "table/target.h"
 
 #include <inttypes.h>
@@ -40,53 +40,34 @@ static bool find_unsure(struct reconstruct *it, struct err *err)
     return true;
 }
 
-/* The tables of the inputs that the job's row knows, as a JSON array. */
-static bool list_filled_tables(struct survey *survey, char **json_out, struct err *err)
-{
-    struct targets *targets = targets_new(survey->config);
-    struct ledger_inputs then = {0};
-    struct buffer json = {0};
-    bool ok = database_admin_read_inputs(survey->database_admin, &survey->database, &then, err);
-
-    strbuf_add(&json, "[");
-    for (size_t i = 0; ok && i < then.count; i++) {
-        const char *name = targets_find(targets, then.items[i].topic)->name;
-
-        strbuf_add(&json, "%s", i == 0 ? "" : ",");
-        json_put_string(&json, name, strlen(name));
-    }
-    strbuf_add(&json, "]");
-    *json_out = strbuf_take(&json);
-    ledger_inputs_deinit(&then);
-    targets_free(targets);
-    return ok;
-}
-
-/* The lost ledger knew which tables keep the rules of release 0.3 (table/compat.h). */
-static bool find_old_tables(struct survey *survey, struct err *err)
+/* The lost ledger knew the tables' forms (table/table_form.h). */
+static bool find_forms(struct survey *survey, struct err *err)
 {
     if (survey->config->output_table == NULL || survey->database.found.written.batch == 0) {
         return true;
     }
-    free(survey->old_tables);
-    survey->old_tables = NULL;
-    if (!database_admin_read_old_tables(survey->database_admin, &survey->old_tables,
-                                        &survey->is_of_0_3, err)) {
-        return false;
+
+    struct targets *targets = targets_new(survey->config);
+    struct ledger_inputs then = {0};
+    struct strlist tables = {0};
+    char *facts = NULL;
+    struct err why;
+    bool ok = database_admin_read_inputs(survey->database_admin, &survey->database, &then, err) &&
+              database_admin_read_facts(survey->database_admin, &facts, err);
+
+    for (size_t i = 0; i < then.count; i++) {
+        strlist_add(&tables, mem_text(targets_find(targets, then.items[i].topic)->name));
     }
-    if (survey->old_tables != NULL) {
-        return true;
+    free(survey->forms);
+    survey->forms = NULL;
+    if (ok && !upgrade_job_row(facts, &tables, &survey->forms, &why)) {
+        fprintf(stderr, "%s\n", why.text);
     }
-    if (survey->is_of_0_3) {
-        return list_filled_tables(survey, &survey->old_tables, err);
-    }
-    fputs(
-        "Release 0.4 has written the job's last batch, and hasn't noted there whether release 0.3 "
-        "began the tables. They get the rules of 0.4. If 0.3 did begin them, keys that are times "
-        "or decimals in a text column get another form, and no longer find their rows: then put "
-        "a backup of the ledger in place and use reconcile, or fill the tables again.\n",
-        stderr);
-    return true;
+    free(facts);
+    strlist_deinit(&tables);
+    ledger_inputs_deinit(&then);
+    targets_free(targets);
+    return ok;
 }
 
 static void tell_what_is_lacking(const struct reconstruct *it)
@@ -131,7 +112,7 @@ bool reconstruct_follow_database(struct reconstruct *it, struct err *err)
     int64_t last = reconstruct_last_batch(it);
 
     if (!survey_follow_database(survey, err) || !find_unsure(it, err) ||
-        !(it->is_lost ? find_old_tables(survey, err) : survey_tell_retried(survey, found, err)) ||
+        !(it->is_lost ? find_forms(survey, err) : survey_tell_retried(survey, found, err)) ||
         (!it->is_lost && !survey_tell_unsent(survey, found, err))) {
         return false;
     }
@@ -176,8 +157,7 @@ bool reconstruct_put_database(const struct reconstruct *it, int64_t settled, str
               (survey->database.verdict == ROWS_BEHIND ||
                ledger_database_catch_up(survey->ledger, &catch_up, err)) &&
               ledger_database_go_back(survey->ledger, found->written.batch, err) &&
-              (survey->old_tables == NULL ||
-               ledger_origin_import(survey->ledger, survey->old_tables, survey->is_of_0_3, err));
+              (survey->forms == NULL || ledger_form_import(survey->ledger, survey->forms, err));
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
         const struct survey_partition *partition = &inputs->items[i];

@@ -95,10 +95,8 @@ static bool judge_row(struct retrying *it, const rd_kafka_message_t *message,
     enum ledger_aside aside;
     char *topic = NULL;
     int64_t old;
-    bool is_of_0_3;
 
     if (!ledger_refused_find(it->survey->ledger, &from, &aside, err) ||
-        !ledger_refused_is_of_0_3(it->survey->ledger, &from, &is_of_0_3, err) ||
         !ledger_refused_topic(it->survey->ledger, &from, &topic, err)) {
         return false;
     }
@@ -114,8 +112,6 @@ static bool judge_row(struct retrying *it, const rd_kafka_message_t *message,
         it->unsure++;
     } else if (aside == LEDGER_ASIDE_GONE) {
         it->rows_gone++;
-    } else if (is_of_0_3 && !it->is_named) {
-        it->of_0_3.unnamed++;
     } else {
         it->rows++;
         return !it->wants || ledger_refused_want_one(it->survey->ledger, &from, err);
@@ -204,7 +200,6 @@ static bool read_error_topic(struct retrying *it, const struct command_line_offs
         ok = choose_records(wanted, &outputs->items[i], err);
     }
     it->found = 0;
-    it->is_named = wanted->offset >= 0;
     return ok &&
            survey_read(survey, SIDE_OUTPUTS, CLIENT_OUTPUT_COMMITTED, on_error_record, it, err) &&
            (wanted->offset < 0 || it->found > 0 ||

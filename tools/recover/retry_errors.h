@@ -11,7 +11,7 @@ struct retrying {
     struct survey *survey;
     int64_t records; /* that the ledger has */
     int64_t rows;    /* the same, of refused rows; also those that an error topic names */
-    struct ledger_left_out of_0_3;
+    int64_t unfit;   /* refused rows that the ledger has, but not whole */
     int64_t reasons;
     int64_t unsure_until; /* what the batches up to this one have set aside is left out; */
     int64_t unsure;       /* … so many records and rows, of the ledger and of error topics */
@@ -21,8 +21,7 @@ struct retrying {
     bool wants;           /* [txn] the ledger gets what is found there; else it is only counted */
 
     /* What the error topics have: */
-    bool is_named;      /* the last of these has an offset */
-    int64_t found;      /* at the last of these */
+    int64_t found;      /* at the last of the command line's offsets */
     int64_t wanted;     /* go through the SQL; RETRY_ERRORS_MAX at most */
     bool is_full;       /* there are more */
     int64_t tried;      /* did that already, or will */

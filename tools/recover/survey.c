@@ -98,7 +98,7 @@ void survey_forget(struct survey *survey)
     database_admin_free(survey->database_admin);
     shared_offsets_deinit(&survey->shared.offsets);
     ledger_inputs_deinit(&survey->outdated.ahead);
-    free(survey->old_tables);
+    free(survey->forms);
     free(survey->read_tables);
     range_reader_free(survey->reader);
     survey_forget_topics(survey);

@@ -91,8 +91,7 @@ struct survey {
     struct database_admin *database_admin; /* NULL = not asked, or the job has no database */
     struct database_progress database;     /* without one, it is ROWS_LEVEL */
     struct database_shared shared;         /* survey_ask_shared */
-    char *old_tables;  /* for ledger_origin_import, if the ledger is lost; NULL = none */
-    bool is_of_0_3;    /* the same */
+    char *forms;       /* for ledger_form_import, if the ledger is lost; NULL = none */
     char *read_tables; /* of user_sql_read_tables */
 
     struct survey_side partitions[SIDES];

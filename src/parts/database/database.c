@@ -18,12 +18,11 @@
 #include "core/delivery_producer.h"
 #include "core/keeper.h"
 #include "ledger/ledger_database.h"
-#include "ledger/ledger_origin.h"
+#include "ledger/ledger_form.h"
 #include "ledger/ledger_state.h"
 #include "parts/database/database_columns.h"
 #include "parts/database/database_progress.h"
 #include "parts/database/second_writer.h"
-#include "table/compat.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -106,7 +105,7 @@ static bool database_store_key(void *arg, struct err *err)
     struct runtime *runtime = &database->job->runtime;
 
     return ledger_state_put(runtime->ledger, STATE_PARTITIONED_KEY, "",
-                            compat_partitioned_word(database->partitioned_key),
+                            table_form_partitioned_word(database->partitioned_key),
                             clock_wall_ms(&runtime->clock), err);
 }
 
@@ -115,18 +114,16 @@ bool database_agree_on_key(struct database *database, struct err *err)
     struct runtime *runtime = &database->job->runtime;
     struct targets *targets = output_table_targets(database->job->pipeline->table);
     enum partitioned_key before = database->partitioned_key;
-    char *word = NULL;
-    bool ok =
-        ledger_origin_partitioned_key(runtime->ledger, &word, err) &&
-        postgres_job_agree_on_key(database->postgres, runtime->config->job_name,
-                                  compat_partitioned_key(word), &database->partitioned_key, err) &&
-        (database->partitioned_key == before ||
-         runtime_transaction(runtime, database_store_key, database, err));
+    enum partitioned_key ours;
+    bool ok = ledger_form_partitioned_key(runtime->ledger, &ours, err) &&
+              postgres_job_agree_on_key(database->postgres, runtime->config->job_name, ours,
+                                        &database->partitioned_key, err) &&
+              (database->partitioned_key == before ||
+               runtime_transaction(runtime, database_store_key, database, err));
 
     if (ok && targets != NULL) {
         targets->partitioned_key = database->partitioned_key;
     }
-    free(word);
     return ok;
 }
 
@@ -393,15 +390,15 @@ static bool database_commit(struct database *database, struct err *err)
     const struct job *job = database->job;
     struct postgres_job now = {.written.batch = job->active.plan.number};
     char *tables = NULL;
-    char *old_tables = NULL;
+    char *forms = NULL;
     char *mapping = NULL;
     bool ok = database_list_tables(database, &tables, err) &&
               ledger_state_find(job->runtime.ledger, STATE_MAPPING, "", &mapping, err) &&
-              ledger_origin_export(job->runtime.ledger, &old_tables, err);
+              ledger_form_export(job->runtime.ledger, &forms, err);
 
     now.mapping = mapping;
     now.tables = tables;
-    now.old_tables = old_tables;
+    now.forms = forms;
     now.partitioned_key = database->partitioned_key;
     memcpy(now.written.ledger, job->runtime.identity->uuid, UUID_SIZE);
     memcpy(now.written.stamp, job->active.outbox.rows.stamp, STAMP_SIZE);
@@ -412,7 +409,7 @@ static bool database_commit(struct database *database, struct err *err)
                              &job->topics.inputs, err) &&
          failpoint("database-after-commit", err);
     free(mapping);
-    free(old_tables);
+    free(forms);
     free(tables);
     return ok;
 }

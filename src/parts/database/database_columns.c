@@ -52,13 +52,12 @@ static bool columns_define_target(const struct database_columns *columns, struct
                              err)) {
         return false;
     }
-    if (columns->is_shared && target->def != NULL && target->def->compat.release != RELEASE_TODAY) {
+    if (columns->is_shared && target->def != NULL && target->def->form != 0) {
         return err_set(
             err, ERR_SETTINGS, 0,
-            "group.share = true can't go with the table %s: it is filled by the rules of "
-            "an earlier release, which only this ledger knows. Other processes might "
-            "write its keys in another form. Fill a new table, or run one process; see "
-            "oncesink-upgrade(7), Tables of earlier releases",
+            "group.share = true can't go with the table %s: it keeps an older form, which only "
+            "this ledger knows. Other processes might write its keys in another form. Fill a new "
+            "table, or run one process; see oncesink-tables(7), Forms",
             target->def->name);
     }
     return target_check(output_table_targets(columns->pipeline->table), target, err);

@@ -91,7 +91,7 @@ struct database_columns database_columns(struct database *database);
 typedef bool database_attempt(struct database *database, void *arg, struct err *err);
 
 /* After connecting: gives the ledger and the targets the job's rule for partitioned copies
- * (table/compat.h). The job's row has it, too, so it survives the loss of either. */
+ * (table/table_form.h). The job's row has it, too, so it survives the loss of either. */
 MUST_CHECK bool database_agree_on_key(struct database *database, struct err *err);
 
 /* As database_watch_group, in the transaction of a batch that has waited far beyond the time for a

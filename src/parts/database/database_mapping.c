@@ -23,16 +23,16 @@ static bool columns_describe(void *arg, const char *name, struct table_def **def
                              struct err *err)
 {
     const struct database_columns *columns = arg;
-    bool is_of_0_3;
+    unsigned form;
     struct table_def *def;
 
     if (!postgres_tables_find(columns->tables, columns->postgres, name, &def, err) ||
-        !output_table_is_of_0_3(columns->pipeline->table, name, &is_of_0_3, err)) {
+        !output_table_find_form(columns->pipeline->table, name, &form, err)) {
         return false;
     }
     *def_out = def == NULL ? NULL : table_def_new(def->text);
-    if (*def_out != NULL && is_of_0_3) {
-        (*def_out)->compat.release = RELEASE_0_3;
+    if (*def_out != NULL) {
+        (*def_out)->form = form;
     }
     return true;
 }

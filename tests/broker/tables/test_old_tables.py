@@ -1,4 +1,4 @@
-"""Tables of PostgreSQL that release 0.3 has filled keep its rules (table/compat.h), also when the ledger is lost."""
+"""Tables of PostgreSQL that release 0.3 has filled keep their form (table/table_form.h), also when the ledger is lost."""
 
 import contextlib
 import pathlib
@@ -8,6 +8,7 @@ import uuid
 import pytest
 
 from recover import do, recover
+from release_tables import undo_upgrade
 from release_values import DATE, DECIMAL, struct
 
 STEPS_OF_0_3 = sorted((pathlib.Path(__file__).resolve().parents[3] / "schema").glob("0*.sql"))[:19]
@@ -55,14 +56,16 @@ def test_compare_takes_that_column_for_no_soft_delete(drift):
     assert "what its kafka_deleted means" in drift.recover("compare").text
 
 
-@pytest.mark.parametrize("writer, lacks", [("today", "{}"), ("0.4", "{old_tables}"), ("0.3", "{old_tables,began,retried,reread}")])
-def test_a_rebuilt_ledger_knows_the_old_tables_or_says_that_it_does_not(new_case, database, writer, lacks):
+@pytest.mark.parametrize("writer, item", [
+    ("today", "item"), ("0.8", """item - 'forms' || '{"old_tables": ["t", "without 0.4"]}'"""), ("0.4", "item - 'forms'"),
+    ("0.3", "item - '{forms,began,retried,reread}'::text[]")])
+def test_a_rebuilt_ledger_knows_the_old_tables_or_says_that_it_does_not(new_case, database, writer, item):
     """`writer` has written the job's row last."""
     case = case_of_0_3(new_case, database, "CREATE TABLE t (day text, price bytea, v text, PRIMARY KEY (day, price))")
     key = {"schema": struct(day=DATE, price=DECIMAL), "payload": {"day": 20811, "price": "B88="}}
     case.feed((key, {"v": "before"}))
     case.until_end()
-    database.run(f"UPDATE oncesink_job SET offsets = jsonb_build_array((offsets -> 0) - '{lacks}'::text[])")
+    database.run(f"UPDATE oncesink_job SET offsets = (SELECT jsonb_build_array({item}) FROM (SELECT offsets -> 0 AS item) first)")
     case.service.close_ledger()
     for file in case.service.folder.glob("ledger.db*"):
         file.unlink()
@@ -74,18 +77,17 @@ def test_a_rebuilt_ledger_knows_the_old_tables_or_says_that_it_does_not(new_case
         assert database.rows("SELECT * FROM t") == [("20811", r"\x07cf", "after")]
 
 
-def test_a_refused_row_is_retried_only_by_its_offset(new_case, database):
+def test_a_refused_row_is_retried_only_if_a_person_says_that_it_is_missing(new_case, database):
     """The manual of 0.3 advised to send the record again, so the row may be there."""
     case = case_of_0_3(new_case, database, "CREATE TABLE t (id int CONSTRAINT small CHECK (id < 10))", **{"on.bad.record": "set-aside"})
     case.feed(*((None, {"id": number}) for number in (10, 11, 12)))
     case.until_end()
-    case.service.close_ledger()
-    with contextlib.closing(sqlite3.connect(case.service.ledger, isolation_level=None)) as ledger:
-        ledger.execute("UPDATE oncesink_refused_row SET error_position = NULL")      # as after the upgrade
+    undo_upgrade(case.service, "UPDATE oncesink_refused_row SET error_position = NULL")
     database.run("ALTER TABLE t DROP CONSTRAINT small")
     for names in [], ["--record", f"{case.name}-in[0]"], ["--record", f"{case.name}-error"]:
         answer = recover("retry", case.service.file, *names, "--yes")
-        assert "3: left out, as release 0.3 has refused these rows" in answer.text, answer
-    do("retry", case.service.ledger, case.service.file, "--record", f"{case.name}-in[0]:0", "--record", f"{case.name}-error[0]:2")
+        assert "3: left out, as the database may have their rows" in answer.text, answer
+    do("retry", case.service.ledger, case.service.file, "--record", f"{case.name}-in[0]:0", "--record", f"{case.name}-error[0]:2",
+       "--assume", "missing")
     case.until_end()
     assert database.rows("SELECT id FROM t ORDER BY id") == [(10,), (12,)]

@@ -1,13 +1,12 @@
 """A copy that is partitioned by a column which the records' key lacks: which key finds a row, and what that costs."""
 
-import contextlib
 import random
-import sqlite3
 
 import pytest
 
 from changes import UNAVAILABLE
 from recover import do
+from release_tables import undo_upgrade
 from shared_sql import POD
 from sql_case import encoded
 
@@ -123,13 +122,11 @@ def key_in_use(case, database):
 def leave_as(release, case, database):
     """Runs a new job, and takes from its row and its ledger what that release didn't write."""
     assert key_in_use(case, database) == "record"
-    lacks = "{partitioned_key,old_tables}" if release == "0.4" else "{partitioned_key}"
+    more = "{}" if release == "0.4" else '{"old_tables": []}'
     database.run("UPDATE oncesink_job SET offsets = CASE WHEN ledger = 'shared' THEN '{}' "
-                 f"ELSE jsonb_build_array((offsets -> 0) - '{lacks}'::text[]) END")
-    with contextlib.closing(sqlite3.connect(case.service.ledger, isolation_level=None)) as ledger:
-        ledger.execute("DELETE FROM oncesink_state WHERE kind = 'partitioned_key'")
-        if release == "0.4":
-            ledger.execute("""UPDATE oncesink_schema SET answer = replace(answer, '":', '" : ')""")
+                 f"ELSE jsonb_build_array((offsets -> 0) - 'partitioned_key' - 'forms' || '{more}') END")
+    blanks = """UPDATE oncesink_schema SET answer = replace(answer, '":', '" : ')""" if release == "0.4" else ""
+    undo_upgrade(case.service, f"DELETE FROM oncesink_state WHERE kind = 'partitioned_key'; {blanks}")
 
 
 def lose_ledger(case):
@@ -173,7 +170,7 @@ def test_a_member_with_its_old_ledger_tells_the_others_the_key(new_copy, databas
     assert key_in_use(case, database) == key and "nothing tells" not in case.service.log()
 
 
-@pytest.mark.parametrize("row", ["{}", '{"partitioned_key": "unknown", "tables": []}'], ids=["of 0.5", "0.6 has only started"])
+@pytest.mark.parametrize("row", ["{}", '{"partitioned_key": "unknown", "tables": [{"topic": "in", "oid": 1}]}'], ids=["of 0.5", "of 0.6"])
 def test_members_without_an_old_ledger_write_nothing_until_they_get_the_setting(new_copy, database, row):
     case = new_copy(**POD, **{"on.bad.record": "set-aside"})
     leave_as("0.5", case, database)
@@ -186,14 +183,3 @@ def test_members_without_an_old_ledger_write_nothing_until_they_get_the_setting(
     case.service.settings[SETTING] = "record"
     case.until_end()
     assert database.rows("SELECT day FROM t") == [(3,)]
-
-
-def test_such_members_go_on_by_the_primary_key_if_release_0_6_has_written(new_copy, database):
-    case = new_copy(**POD)
-    key_in_use(case, database)
-    database.run("UPDATE oncesink_job SET offsets = offsets - 'partitioned_key'")
-    lose_ledger(case)
-    for _ in range(2):
-        assert key_in_use(case, database) == "primary" and "nothing tells whether release 0.4 or 0.5" in case.service.log()
-    case.service.settings[SETTING] = "record"
-    assert key_in_use(case, database) == "record" and "nothing tells" not in case.service.log()

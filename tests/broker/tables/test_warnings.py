@@ -22,7 +22,7 @@ from job_status import LISTEN, address, get
 from manual import TOP
 from recover import recover
 from service import SLOWNESS, wait_until
-from shared_sql import POD, lose_ledger
+from shared_sql import POD
 from sql_case import encoded
 
 ROWS = {found[1]: found.groups()[1:] for found in re.finditer(
@@ -30,7 +30,7 @@ ROWS = {found[1]: found.groups()[1:] for found in re.finditer(
 
 BYTES_A = {"type": "struct", "fields": [{"field": "a", "type": "bytes"}]}
 
-# It comes only in the process that upgrades a ledger of release 0.3.
+# It comes only for a table with the form mixed-keys.
 ELSEWHERE = {"TWO_KEY_FORMS": ("ledger/test_output_table_releases.c", "keys_in_the_forms_of_both_releases_are_warned_of_once")}
 
 
@@ -80,16 +80,6 @@ def retry_without_the_records(run):
     run.case.service.stop()
     run.case.topics("delete_records", before={topic: {0: 2} for topic in run.case.inputs})
     assert "done: " in recover("retry", run.case.service.file, "--yes").text
-
-
-def as_if_release_0_6_had_written(run):
-    run.execute("UPDATE oncesink_job SET offsets = offsets - 'partitioned_key'")
-    lose_ledger(run.case.service)
-
-
-def as_if_release_0_3_had_written(run):
-    """What an upgrade notes in the ledger (ledger_origin.c)."""
-    run.execute("UPDATE oncesink_ledger SET origin = 19; INSERT INTO oncesink_old_table (in_database, name) VALUES (0, 'shared_table')")
 
 
 ID, ONE = "id int PRIMARY KEY", {"id": 1}
@@ -279,14 +269,6 @@ JOBS = {
                                before=[({"id": n}, event("c", {"id": n})) for n in (1, 2)], then="ALTER TABLE @ DROP CONSTRAINT refuses"),
         "MARKED_ROW_STAYS": Cause("@: the topic no longer has a retried record", f"{ID} CONSTRAINT refuses CHECK (false), kafka_deleted boolean", [],
                                   before=[({"id": n}, {"id": n}) for n in (1, 2)], then="ALTER TABLE @ DROP CONSTRAINT refuses"),
-    }),
-    "after release 0.6": Job(POD | table(key="key"), earlier={}, between=as_if_release_0_6_had_written, causes={
-        "UNKNOWN_PARTITIONED_KEY": Cause(
-            "@: nothing tells whether release 0.4 or 0.5", None, [(ONE, event("u", {"id": 1, "day": 2}))], before=[(ONE, event("c", {"id": 1, "day": 1}))],
-            sql="CREATE TABLE @ (id int, day int, PRIMARY KEY (id, day)) PARTITION BY LIST (day); CREATE TABLE days PARTITION OF @ DEFAULT"),
-    }),
-    "after release 0.3": Job({}, in_ledger=True, earlier={"input.topics": "^NAME-.*shared_table$"}, between=as_if_release_0_3_had_written, causes={
-        "SHARED_TABLE": Cause("gives the topics .* the same table, @", None, value(a=1), before=value(a=1), beside="SHARED_TABLE"),
     }),
 }
 
