@@ -216,7 +216,8 @@ JOBS = {
         "TABLE_WITHOUT_KEY": Cause("t is created with only the kafka_ columns", None, value(a=1)),
     }),
     "Avro": Job(table(rules="append") | CREATE | {"value.format": "avro:a.avsc"}, files={"a.avsc": AVRO}, earlier={"value.format": None}, causes={
-        "UNKNOWN_EVENT_TYPE": Cause("@ doesn't tell the types of its events", "a text", [(None, PAID), (None, SENT)]),
+        "UNKNOWN_EVENT_TYPE": Cause("@ doesn't tell the types of its events", "a text, kafka_schema text GENERATED ALWAYS AS (a) STORED",
+                                    [(None, PAID), (None, SENT)]),
         "UNKNOWN_BRANCH": Cause("has the branches In and Out", None, [(None, MOVED)]),
         "LATER_FORMAT": Cause("value.format is new, but the rows", None, [], before=[(None, SENT)]),
         "RAW_VALUE": Cause("@: .*kafka_raw has the whole value", "a int", [(None, PAID)]),
