@@ -5,6 +5,7 @@
  * each further question to SQLite would cost several copies more. */
 #include "sql/record_json.h"
 
+#include "change/change.h"
 #include "base/buffer.h"
 #include "base/mem.h"
 #include "formats/json_reader.h"
@@ -12,6 +13,7 @@
 #include "protocol/packed_headers.h"
 #include "protocol/provenance.h"
 
+#include <yyjson.h>
 #include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -100,62 +102,25 @@ static void let_go(struct record_json *json)
 
 /* ---- reading ---- */
 
-/* The four digits after \u. */
-static uint32_t read_hex(const char *at)
-{
-    const char digits[] = {at[0], at[1], at[2], at[3], '\0'};
-
-    return (uint32_t)strtoul(digits, NULL, 16);
-}
-
-/* Writes the letter of the escape \u at *at as UTF-8, and moves both pointers after it. */
-static void read_letter(const char **at, char **to)
-{
-    static const uint8_t FIRST[] = {0, 0xC0, 0xE0, 0xF0};
-    uint32_t letter = read_hex(*at + 2);
-    int more; /* bytes after the first */
-
-    *at += 6;
-    if ((letter & 0xFC00) == 0xD800 && strncmp(*at, "\\u", 2) == 0 &&
-        (read_hex(*at + 2) & 0xFC00) == 0xDC00) {
-        letter = 0x10000 + ((letter & 0x3FF) << 10 | (read_hex(*at + 2) & 0x3FF));
-        *at += 6;
-    }
-    more = (letter >= 0x80) + (letter >= 0x800) + (letter >= 0x10000);
-    *(*to)++ = (char)(FIRST[more] | letter >> 6 * more);
-    while (more-- > 0) {
-        *(*to)++ = (char)(0x80 | (letter >> 6 * more & 0x3F));
-    }
-}
-
 /* A text loses its quotes and escapes, null and nothing are null, and all else stays JSON. */
 static struct bytes json_value(struct record_json *json, struct bytes item)
 {
-    static const char ESCAPES[] = "bfnrt";
     char *copy;
-    char *to;
+    yyjson_doc *doc;
 
     if (item.size == 0 || item.at[0] == 'n') {
         return (struct bytes){.size = -1};
     }
-    to = copy = arena_copy(&json->bytes, item.at, (size_t)item.size);
-    if (item.at[0] != '"') {
-        return (struct bytes){.at = copy, .size = item.size};
+    item.at = copy = arena_copy(&json->bytes, item.at, (size_t)item.size);
+    if (copy[0] != '"') {
+        return item;
     }
-    for (const char *at = item.at + 1; at < item.at + item.size - 1;) {
-        if (at[0] != '\\') {
-            *to++ = *at++;
-        } else if (at[1] == 'u') {
-            read_letter(&at, &to);
-        } else {
-            const char *escape = strchr(ESCAPES, at[1]);
-
-            *to++ = *(escape == NULL ? &at[1] : &"\b\f\n\r\t"[escape - ESCAPES]);
-            at += 2;
-        }
-    }
-    *to = '\0';
-    return (struct bytes){.at = copy, .size = to - copy};
+    doc = change_json_read(item);
+    assert(doc != NULL); /* SQLite has checked the text */
+    item.size = (int64_t)yyjson_get_len(doc->root);
+    memcpy(copy, yyjson_get_str(doc->root), (size_t)item.size + 1);
+    yyjson_doc_free(doc);
+    return item;
 }
 
 /* The next name or value of a list or an object; size 0 = it has no more. *at is on the sign before

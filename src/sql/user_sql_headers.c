@@ -86,11 +86,6 @@ struct bytes user_sql_bytes(sqlite3_value *value)
     return (struct bytes){.at = at == NULL ? "" : at, .size = sqlite3_value_bytes(value)};
 }
 
-static bool bytes_are_same(struct bytes a, struct bytes b)
-{
-    return a.size == b.size && (a.size <= 0 || memcmp(a.at, b.at, (size_t)a.size) == 0);
-}
-
 static void header_function(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
     struct bytes rest = user_sql_bytes(argv[0]);
@@ -100,7 +95,7 @@ static void header_function(sqlite3_context *context, int argc, sqlite3_value **
 
     (void)argc;
     while (packed_headers_take(&rest, &name, &value)) {
-        if (!bytes_are_same(name, wanted)) {
+        if (!bytes_are_equal(&name, &wanted)) {
             continue;
         }
         if (value.size < 0) {
@@ -116,7 +111,9 @@ static void header_function(sqlite3_context *context, int argc, sqlite3_value **
 static bool header_is_set(int argc, sqlite3_value **argv, struct bytes name)
 {
     for (int i = 1; i < argc; i += 2) {
-        if (bytes_are_same(name, user_sql_bytes(argv[i]))) {
+        const struct bytes set = user_sql_bytes(argv[i]);
+
+        if (bytes_are_equal(&name, &set)) {
             return true;
         }
     }
