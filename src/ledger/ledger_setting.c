@@ -2,11 +2,11 @@
  * they have learned, and what a schema registry has answered. */
 #include "ledger/ledger_internal.h"
 
+#include "base/strbuf.h"
 #include "base/log.h"
 #include "ledger/ledger_state.h"
 
 #include <assert.h>
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -28,16 +28,15 @@ bool ledger_setting_is_noted(struct ledger *ledger, const char *name, bool *note
 }
 
 /* Stores it if it is news, and adds it to `changes` if there was another value. */
-static bool note_setting(struct ledger *ledger, const struct ledger_setting *setting, FILE *changes,
-                         struct err *err)
+static bool note_setting(struct ledger *ledger, const struct ledger_setting *setting,
+                         struct buffer *changes, struct err *err)
 {
     char *before;
     bool ok = ledger_last_setting(ledger, setting->name, &before, err);
 
     if (ok && (before == NULL || strcmp(before, setting->value) != 0)) {
         if (before != NULL) {
-            fprintf(changes, "%s%s: %s → %s", ftell(changes) > 0 ? "; " : "", setting->name, before,
-                    setting->value);
+            strbuf_list(changes, "; ", "%s: %s → %s", setting->name, before, setting->value);
         }
         ok = ledger_run(ledger, err,
                         "INSERT OR REPLACE INTO oncesink_setting (name, value) VALUES (?, ?)",
@@ -50,24 +49,18 @@ static bool note_setting(struct ledger *ledger, const struct ledger_setting *set
 bool ledger_note_settings(struct ledger *ledger, const struct ledger_setting *settings,
                           size_t count, int64_t wall_ms, struct err *err)
 {
-    char *text = NULL;
-    size_t size;
-    FILE *changes = open_memstream(&text, &size);
-    bool ok;
+    struct buffer changes = {0};
+    bool ok = ledger_begin(ledger, err);
 
-    if (changes == NULL) {
-        return err_set(err, ERR_FAILED, errno, "no memory for the settings");
-    }
-    ok = ledger_begin(ledger, err);
     for (size_t i = 0; ok && i < count; i++) {
-        ok = note_setting(ledger, &settings[i], changes, err);
+        ok = note_setting(ledger, &settings[i], &changes, err);
     }
-    fclose(changes);
-    if (ok && size > 0) {
-        log_notice("settings have changed: %s", text);
-        ok = ledger_event(ledger, EVENT_TOPIC, 0, wall_ms, err, "settings have changed: %s", text);
+    if (ok && changes.size > 0) {
+        log_notice("settings have changed: %s", changes.at);
+        ok = ledger_event(ledger, EVENT_TOPIC, 0, wall_ms, err, "settings have changed: %s",
+                          changes.at);
     }
-    free(text);
+    buffer_deinit(&changes);
     return ledger_finish(ledger, ok, err);
 }
 

@@ -93,7 +93,6 @@ char *answer_sum(const struct answer *answer)
 {
     struct buffer text = {0};
 
-    strbuf_add(&text, "%s", "");
     count_tell(&answer->lost, "lost", &text);
     count_tell(&answer->duplicated, "duplicated", &text);
     return strbuf_take(&text);

@@ -11,8 +11,8 @@
 #include "parts/serde/serde.h"
 #include "parts/stage/batch_load.h"
 
+#include <unistd.h>
 #include <inttypes.h>
-#include <time.h>
 
 #define HEARTBEAT_TABLE "debezium_heartbeat"
 
@@ -22,13 +22,6 @@ enum {
     STALL_MS = 15000,    /* without progress for so long at least, a job or a standby is stopped */
     NEWEST_RECORDS = 16, /* a partition's newest event is among so many, behind tombstones */
 };
-
-static void compare_sleep(int64_t ms)
-{
-    const struct timespec nap = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000};
-
-    nanosleep(&nap, NULL);
-}
 
 static int64_t compare_stall_ms(const struct compare *compare)
 {
@@ -145,7 +138,7 @@ static bool arrivals_await(struct compare *compare, int64_t looked_ms, struct er
     while (ok && clock_monotonic_ms() - arrivals.late_ms < survey->line.wait_ms) {
         compare_tell(compare, "waiting for changes that are under way: %" PRId64 " s more (--wait)",
                      (arrivals.late_ms + survey->line.wait_ms - clock_monotonic_ms()) / 1000 + 1);
-        compare_sleep(TOPICS_POLL_MS);
+        usleep(TOPICS_POLL_MS * 1000);
         for (size_t i = 0; i < inputs->count; i++) {
             inputs->items[i].from = inputs->items[i].log[OFFSET_LOG_END];
         }
@@ -256,14 +249,14 @@ static bool proof_await(struct proof *proof, struct compare *compare, int64_t un
 {
     while (compare_read_newest(compare, proof_note, proof, err)) {
         if (proof_holds(proof, compare->diff)) {
-            compare_sleep(TOPICS_POLL_MS); /* for earlier events that this one has overtaken */
+            usleep(TOPICS_POLL_MS * 1000); /* for earlier events that this one has overtaken */
             return true;
         }
         if (!proof_is_due(proof, compare->diff) || clock_monotonic_ms() >= until_ms) {
             return true;
         }
         compare_tell(compare, "waiting for an event of " HEARTBEAT_TABLE);
-        compare_sleep(TOPICS_POLL_MS);
+        usleep(TOPICS_POLL_MS * 1000);
     }
     return false;
 }
@@ -453,7 +446,7 @@ bool compare_await_job(struct compare *compare, struct err *err)
                            advice_command("status").text);
         }
         compare_tell(compare, "waiting for the job to write %" PRId64 " more records", lag);
-        compare_sleep(SERVER_POLL_MS);
+        usleep(SERVER_POLL_MS * 1000);
         if (!survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err)) {
             return false;
         }
@@ -478,7 +471,7 @@ bool compare_await_commit(struct compare *compare, struct err *err)
             break;
         }
         compare_tell(compare, "waiting for the standby to replay a new commit");
-        compare_sleep(SERVER_POLL_MS);
+        usleep(SERVER_POLL_MS * 1000);
         if (!diff_ask_source(diff, err)) {
             return false;
         }
@@ -528,7 +521,7 @@ bool compare_await_replay(void *arg, struct err *err)
                 "it has caught up, or name the primary");
         }
         compare_tell(compare, "waiting for the standby to replay what the copy has");
-        compare_sleep(SERVER_POLL_MS);
+        usleep(SERVER_POLL_MS * 1000);
     }
     return false;
 }
