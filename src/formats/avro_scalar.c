@@ -4,6 +4,7 @@
 #include "formats/avro_fit.h"
 #include "formats/json_time.h"
 #include "formats/json_writer.h"
+#include "formats/proto_wire.h"
 
 #include <ctype.h>
 #include <endian.h>
@@ -12,15 +13,7 @@
 
 void avro_put_long_number(struct buffer *datum, int64_t number)
 {
-    enum { NUMBER_BYTES_MAX = 10 };
-    uint64_t bits = (uint64_t)number << 1 ^ (number < 0 ? UINT64_MAX : 0);
-    char *to = buffer_room(datum, NUMBER_BYTES_MAX);
-
-    for (; bits > 0x7F; bits >>= 7) {
-        *to++ = (char)(bits | 0x80);
-    }
-    *to++ = (char)bits;
-    datum->size = (size_t)(to - datum->at);
+    proto_put_varint(datum, (uint64_t)number << 1 ^ (number < 0 ? UINT64_MAX : 0));
 }
 
 /* ---- numbers ---- */

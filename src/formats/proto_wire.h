@@ -1,5 +1,5 @@
 /* The bytes of Protobuf: fields in a row, each a number, a wire type and a value. Inline, since
- * every byte of every record goes through here. */
+ * every byte of every record goes through here. Avro and the outbox have the same varints. */
 #ifndef PROTO_WIRE_H
 #define PROTO_WIRE_H
 

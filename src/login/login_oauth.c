@@ -4,9 +4,11 @@
  * alone has a time of the provider's clock. */
 #include "login/login_oauth.h"
 
+#include "base/clock.h"
 #include "base/command.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "formats/json_writer.h"
 #include "login/aws_token.h"
 #include "base/fetch.h"
 
@@ -14,7 +16,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <yyjson.h>
 
 #define ENDPOINT "sasl.oauthbearer.token.endpoint.url"
@@ -36,32 +37,6 @@ enum {
 
 /* ── what a token says ───────────────────────────────────────────────────────────────────────── */
 
-/* base64url, as JWTs have it. The caller frees it; NULL = it isn't that. */
-static char *decode(const char *text, size_t size, size_t *size_out)
-{
-    static const char DIGITS[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    char *bytes = mem_zero(size);
-    uint32_t bits = 0;
-    unsigned count = 0;
-
-    *size_out = 0;
-    for (size_t i = 0; i < size && text[i] != '='; i++) {
-        const char *digit = memchr(DIGITS, text[i], sizeof(DIGITS) - 1);
-
-        if (digit == NULL) {
-            free(bytes);
-            return NULL;
-        }
-        bits = bits << 6 | (uint32_t)(digit - DIGITS);
-        count += 6;
-        if (count >= 8) {
-            count -= 8;
-            bytes[(*size_out)++] = (char)(bits >> count);
-        }
-    }
-    return bytes;
-}
-
 /* A number, or a text with one, as Azure gives it. False: it isn't there. */
 static bool read_number(yyjson_val *object, const char *name, double *number_out)
 {
@@ -81,14 +56,15 @@ static bool read_number(yyjson_val *object, const char *name, double *number_out
 static bool read_expiry(const char *token, double *expiry_out)
 {
     const char *dot = strchr(token, '.');
-    const char *end = dot != NULL ? strchr(dot + 1, '.') : NULL;
-    size_t size = 0;
-    char *claims = end != NULL ? decode(dot + 1, (size_t)(end - dot - 1), &size) : NULL;
-    yyjson_doc *document = claims != NULL ? yyjson_read(claims, size, 0) : NULL;
+    const size_t size = dot != NULL ? strcspn(dot + 1, ".+/") : 0; /* base64url has no + and / */
+    struct buffer claims = {0};
+    const bool is_jwt =
+        size > 0 && dot[1 + size] == '.' && json_read_base64(&claims, dot + 1, size, false);
+    yyjson_doc *document = is_jwt ? yyjson_read(claims.at, claims.size, 0) : NULL;
     bool found = read_number(yyjson_doc_get_root(document), "exp", expiry_out);
 
     yyjson_doc_free(document);
-    free(claims);
+    buffer_deinit(&claims);
     return found;
 }
 
@@ -133,11 +109,6 @@ bool login_oauth_read(const char *text, int64_t now_ms, struct login_token *toke
 }
 
 /* ── where it comes from ─────────────────────────────────────────────────────────────────────── */
-
-static int64_t wall_ms(void)
-{
-    return (int64_t)time(NULL) * 1000;
-}
 
 /* A provider may repeat what it was asked: the secret in either of its forms. */
 static void hide_secret(const char *text, const char *secret, char words[WORDS_SIZE])
@@ -191,7 +162,7 @@ static bool read_answer(const struct fetch_answer *answer, const char *url, cons
 
     fetch_shown(url, shown);
     if (answer->status == HTTP_OK) {
-        return login_oauth_read(answer->body, wall_ms(), token_out, err) ||
+        return login_oauth_read(answer->body, CLOCK_SYSTEM.wall_ms(NULL), token_out, err) ||
                err_wrap(err, "%s has answered", shown);
     }
     describe_answer(answer, secret, words);
@@ -272,7 +243,7 @@ bool login_oauth(const struct login_settings *settings, struct login_token *toke
         return ask_provider(settings, token_out, err);
     }
     done = (command_run(command, TIMEOUT_MS, &printed, err) &&
-            login_oauth_read(printed, wall_ms(), token_out, err)) ||
+            login_oauth_read(printed, CLOCK_SYSTEM.wall_ms(NULL), token_out, err)) ||
            err_wrap(err, COMMAND);
     free(printed);
     return done;

@@ -2,12 +2,13 @@
 #include "protocol/outbox.h"
 
 #include "base/mem.h"
+#include "formats/proto_wire.h"
 
 #include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
-enum { VERSION = 1, HAS_REASON = 8, GROUP_BITS = 7, GROUP_MORE = 0x80, NUMBER_SIZE_MAX = 10 };
+enum { VERSION = 1, HAS_REASON = 8 };
 
 enum { ROOM_FIRST = 4096 }; /* room that isn't used takes memory, too: that of the batch before */
 
@@ -128,19 +129,11 @@ static void put(struct writer *writer, const void *bytes, size_t size)
     writer->size += size;
 }
 
-static inline char *number_write(char *to, uint64_t number)
-{
-    for (; number >= GROUP_MORE; number >>= GROUP_BITS) {
-        *to++ = (char)(number | GROUP_MORE);
-    }
-    *to++ = (char)number;
-    return to;
-}
-
 static inline void put_number(struct writer *writer, uint64_t number)
 {
-    make_room(writer, NUMBER_SIZE_MAX);
-    writer->size = (size_t)(number_write(writer->bytes + writer->size, number) - writer->bytes);
+    make_room(writer, PROTO_VARINT_BYTES_MAX);
+    writer->size =
+        (size_t)(proto_write_varint(writer->bytes + writer->size, number) - writer->bytes);
 }
 
 /* Small numbers of either sign become small ones. */
@@ -164,16 +157,16 @@ static void put_record(struct writer *writer, const struct outbox_record *record
     unsigned same = range == NULL || whole[range->input] ? 0 : record->same;
     char *to;
 
-    make_room(writer, 6 * NUMBER_SIZE_MAX);
+    make_room(writer, 6 * PROTO_VARINT_BYTES_MAX);
     to = writer->bytes + writer->size;
-    to = number_write(to, same | (record->reason != NULL ? HAS_REASON : 0));
-    to = number_write(to, record->topic);
-    to = number_write(to, (uint64_t)record->partition);
-    to = number_write(to, fold(record->timestamp_ms - *timestamp_ms));
+    to = proto_write_varint(to, same | (record->reason != NULL ? HAS_REASON : 0));
+    to = proto_write_varint(to, record->topic);
+    to = proto_write_varint(to, (uint64_t)record->partition);
+    to = proto_write_varint(to, fold(record->timestamp_ms - *timestamp_ms));
     *timestamp_ms = record->timestamp_ms;
     if (same != 0) {
-        to = number_write(to, record->range);
-        to = number_write(to, (uint64_t)(record->offset - range->from));
+        to = proto_write_varint(to, record->range);
+        to = proto_write_varint(to, (uint64_t)(record->offset - range->from));
     }
     writer->size = (size_t)(to - writer->bytes);
     if ((same & OUTBOX_KEY) == 0) {
@@ -201,7 +194,7 @@ static void make_room_for_dead_letters(struct writer *writer, const struct outbo
         const struct outbox_record *record = &outbox->items[i - 1];
 
         size += (size_t)(record->key.size + record->value.size + record->headers.size +
-                         NUMBER_SIZE_MAX) +
+                         PROTO_VARINT_BYTES_MAX) +
                 strlen(record->reason);
     }
     make_room(writer, size);
@@ -230,29 +223,15 @@ void *outbox_pack(const struct outbox *outbox, const struct batch *batch, const 
 
 /* ---- reading ---- */
 
-/* After a mistake `at` is NULL, and everything read is 0. */
-struct blob {
-    const uint8_t *at, *end;
-};
-
-static uint64_t take_number(struct blob *blob)
+/* After a mistake the blob's `at` is NULL, and everything read is 0. */
+static uint64_t take_number(struct proto_bytes *blob)
 {
     uint64_t number = 0;
 
-    for (unsigned shift = 0; blob->at != NULL && shift < 64; shift += GROUP_BITS) {
-        uint8_t group;
-
-        if (blob->at == blob->end) {
-            break;
-        }
-        group = *blob->at++;
-        number |= (uint64_t)(group & (GROUP_MORE - 1)) << shift;
-        if (group < GROUP_MORE) {
-            return number;
-        }
+    if (blob->at != NULL && !proto_take_varint(blob, &number)) {
+        blob->at = NULL;
     }
-    blob->at = NULL;
-    return 0;
+    return number;
 }
 
 static int64_t unfold(uint64_t number)
@@ -260,7 +239,7 @@ static int64_t unfold(uint64_t number)
     return (int64_t)(number >> 1) ^ -(int64_t)(number & 1);
 }
 
-static const char *take(struct blob *blob, uint64_t size)
+static const char *take(struct proto_bytes *blob, uint64_t size)
 {
     const uint8_t *bytes = blob->at;
 
@@ -272,7 +251,7 @@ static const char *take(struct blob *blob, uint64_t size)
     return (const char *)bytes;
 }
 
-static struct bytes take_bytes(struct blob *blob, struct arena *arena)
+static struct bytes take_bytes(struct proto_bytes *blob, struct arena *arena)
 {
     uint64_t size = take_number(blob);
     const char *at = size == 0 ? NULL : take(blob, size - 1);
@@ -283,7 +262,7 @@ static struct bytes take_bytes(struct blob *blob, struct arena *arena)
     return (struct bytes){.at = arena_copy(arena, at, size - 1), .size = (int64_t)size - 1};
 }
 
-static bool take_record(struct blob *blob, const struct batch *batch, struct outbox *outbox,
+static bool take_record(struct proto_bytes *blob, const struct batch *batch, struct outbox *outbox,
                         int64_t *timestamp_ms)
 {
     uint64_t bits = take_number(blob);
@@ -328,7 +307,7 @@ static bool take_record(struct blob *blob, const struct batch *batch, struct out
            record.topic < outbox->topic_count && record.partition >= 0;
 }
 
-static bool unpack(struct blob *blob, const struct batch *batch, struct outbox *outbox)
+static bool unpack(struct proto_bytes *blob, const struct batch *batch, struct outbox *outbox)
 {
     int64_t timestamp_ms = batch->planned_wall_ms;
     uint64_t count;
@@ -362,7 +341,7 @@ static bool unpack(struct blob *blob, const struct batch *batch, struct outbox *
 bool outbox_unpack(const void *blob, size_t size, const struct batch *batch,
                    struct outbox *outbox_out)
 {
-    struct blob rest = {.at = blob};
+    struct proto_bytes rest = {.at = blob};
 
     if (blob != NULL) {
         rest.end = rest.at + size;
