@@ -66,8 +66,6 @@ enum err_action err_action(enum err_kind kind);
 /* The exit code of a process that ends with this error. All our programs have the same codes. */
 int err_exit_code(enum err_kind kind);
 
-const char *err_kind_name(enum err_kind kind);
-
 /* So many bytes of the text fit into `room`, without half a letter at their end (UTF-8): journalctl
  * hides lines with half a letter, and they aren't JSON. For "%.*s", and to end a text there. */
 int err_fit(const char *text, size_t room);

@@ -129,7 +129,6 @@ static bool add_headers(struct transfer *transfer, const struct fetch_request *r
         {"Expect:", ""}, /* libcurl would ask first whether it may send a body */
         {"Content-Type: ", request->content_type},
         {"Accept: ", request->accept},
-        {"Authorization: Bearer ", request->bearer},
     };
     const char *more = request->headers != NULL ? request->headers : "";
 

@@ -22,7 +22,6 @@ struct fetch_request {
     const char *url;
     const char *method;        /* NULL = POST with a body, else GET */
     const char *user_password; /* "user:password" */
-    const char *bearer;        /* a token */
     const char *content_type;
     const char *accept;
     const char *headers; /* more of them: "Name: value", with '\n' between two */

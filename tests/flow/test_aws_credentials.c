@@ -223,7 +223,7 @@ static void assert_refused(const char *profile, enum err_kind kind, const char *
 
     assert_false(aws_credentials_find(profile, "eu-north-1", &credentials, &err));
     if (err.kind != kind || strstr(err.text, words) == NULL) {
-        fail_msg("%s: %s", err_kind_name(err.kind), err.text);
+        fail_msg("kind %d: %s", (int)err.kind, err.text);
     }
 }
 

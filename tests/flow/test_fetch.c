@@ -190,7 +190,7 @@ static void assert_refused(const struct fetch_request *request, enum err_kind ki
 
     assert_false(fetch(request, &answer, &err));
     if (err.kind != kind || strstr(err.text, words) == NULL) {
-        fail_msg("%s: %s", err_kind_name(err.kind), err.text);
+        fail_msg("kind %d: %s", (int)err.kind, err.text);
     }
 }
 
@@ -218,7 +218,7 @@ static void the_server_gets_everything_that_was_asked(void **state)
 static void a_token_and_another_method_can_be_sent(void **state)
 {
     const struct fetch_request request = {
-        .url = url_of("/secret"), .method = "PUT", .bearer = "a.b.c"};
+        .url = url_of("/secret"), .method = "PUT", .headers = "Authorization: Bearer a.b.c"};
 
     (void)state;
     assert_answer(&request, 200, "hello");
@@ -250,7 +250,7 @@ static void only_web_servers_are_asked(void **state)
 static void a_line_end_in_a_header_is_refused(void **state)
 {
     (void)state;
-    assert_refused(&(struct fetch_request){.url = url_of("/"), .bearer = "a\r\nX-Other: b"},
+    assert_refused(&(struct fetch_request){.url = url_of("/"), .accept = "a\r\nX-Other: b"},
                    ERR_SETTINGS, "control character");
 }
 
@@ -306,7 +306,7 @@ static bool until_the_server_is_asked(void *arg, struct err *err)
 static void the_caller_can_end_a_request(void **state)
 {
     const struct fetch_request request = {.url = url_of("/silent"),
-                                          .bearer = "to-be-ended",
+                                          .headers = "Authorization: Bearer to-be-ended",
                                           .timeout_ms = PATIENCE_MS,
                                           .may_wait = until_the_server_is_asked,
                                           .arg = "to-be-ended"};

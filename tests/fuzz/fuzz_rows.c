@@ -49,7 +49,7 @@ struct fuzzed_job {
 static void must(bool ok, const struct err *err)
 {
     if (!ok) {
-        fprintf(stderr, "%s: %s\n", err_kind_name(err->kind), err->text);
+        fprintf(stderr, "kind %d: %s\n", (int)err->kind, err->text);
         abort();
     }
 }
