@@ -10,21 +10,13 @@
 
 enum { ANSWER_MS = 10000, PAUSE_MS = 200 };
 
-static rd_kafka_AdminOptions_t *new_options(rd_kafka_t *admin, rd_kafka_admin_op_t question)
-{
-    rd_kafka_AdminOptions_t *options = rd_kafka_AdminOptions_new(admin, question);
-    char text[256];
-
-    rd_kafka_AdminOptions_set_request_timeout(options, ANSWER_MS, text, sizeof(text));
-    return options;
-}
-
 static void ask_topic(rd_kafka_t *admin, const struct new_topic *topic, rd_kafka_queue_t *queue)
 {
     char text[256] = "";
     rd_kafka_NewTopic_t *wanted =
         rd_kafka_NewTopic_new(topic->name, topic->partitions, topic->replicas, text, sizeof(text));
-    rd_kafka_AdminOptions_t *options = new_options(admin, RD_KAFKA_ADMIN_OP_CREATETOPICS);
+    rd_kafka_AdminOptions_t *options =
+        client_admin_options(admin, RD_KAFKA_ADMIN_OP_CREATETOPICS, ANSWER_MS);
 
     for (size_t i = 0; i < topic->setting_count; i++) {
         rd_kafka_NewTopic_set_config(wanted, topic->settings[i].name, topic->settings[i].value);
@@ -41,7 +33,8 @@ static void ask_partitions(rd_kafka_t *admin, const struct new_topic *topic,
     char text[256] = "";
     rd_kafka_NewPartitions_t *wanted =
         rd_kafka_NewPartitions_new(topic->name, (size_t)topic->partitions, text, sizeof(text));
-    rd_kafka_AdminOptions_t *options = new_options(admin, RD_KAFKA_ADMIN_OP_CREATEPARTITIONS);
+    rd_kafka_AdminOptions_t *options =
+        client_admin_options(admin, RD_KAFKA_ADMIN_OP_CREATEPARTITIONS, ANSWER_MS);
 
     rd_kafka_CreatePartitions(admin, &wanted, 1, options, queue);
     rd_kafka_AdminOptions_destroy(options);

@@ -10,8 +10,8 @@ bool group_members_ask(rd_kafka_t *admin, const char *group, const struct patien
                        rd_kafka_event_t **event_out, struct err *err)
 {
     rd_kafka_queue_t *queue = rd_kafka_queue_new(admin);
-    rd_kafka_AdminOptions_t *options =
-        client_group_options(admin, RD_KAFKA_ADMIN_OP_DESCRIBECONSUMERGROUPS);
+    rd_kafka_AdminOptions_t *options = client_admin_options(
+        admin, RD_KAFKA_ADMIN_OP_DESCRIBECONSUMERGROUPS, CLIENT_GROUP_ANSWER_MS);
     rd_kafka_event_t *event;
     struct wait wait;
     bool ok;
@@ -57,7 +57,7 @@ static bool group_members_list_use(rd_kafka_t *admin, const char *group,
 {
     rd_kafka_queue_t *queue = rd_kafka_queue_new(admin);
     rd_kafka_AdminOptions_t *options =
-        client_group_options(admin, RD_KAFKA_ADMIN_OP_LISTCONSUMERGROUPS);
+        client_admin_options(admin, RD_KAFKA_ADMIN_OP_LISTCONSUMERGROUPS, CLIENT_GROUP_ANSWER_MS);
     const rd_kafka_ConsumerGroupListing_t **groups = NULL;
     rd_kafka_event_t *event;
     size_t count = 0;

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "kafka/client.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,19 +20,10 @@ void topic_metadata_forget_questions(struct topic_metadata *metadata)
     metadata->questions = 0;
 }
 
-static rd_kafka_AdminOptions_t *new_options(rd_kafka_t *admin, rd_kafka_admin_op_t question)
-{
-    rd_kafka_AdminOptions_t *options = rd_kafka_AdminOptions_new(admin, question);
-    char text[256];
-
-    rd_kafka_AdminOptions_set_request_timeout(options, TOPIC_ANSWER_MS, text, sizeof(text));
-    return options;
-}
-
 static void ask_ids(struct topic_metadata *metadata)
 {
     rd_kafka_AdminOptions_t *options =
-        new_options(metadata->admin, RD_KAFKA_ADMIN_OP_DESCRIBETOPICS);
+        client_admin_options(metadata->admin, RD_KAFKA_ADMIN_OP_DESCRIBETOPICS, TOPIC_ANSWER_MS);
     const char **names = mem_array(metadata->count, sizeof(names[0]));
     rd_kafka_TopicCollection_t *topics;
     rd_kafka_error_t *error = rd_kafka_AdminOptions_set_include_authorized_operations(options, 1);
@@ -66,7 +58,7 @@ static void resource_name_configs(rd_kafka_ConfigResource_t *resource)
 static void ask_configs(struct topic_metadata *metadata)
 {
     rd_kafka_AdminOptions_t *options =
-        new_options(metadata->admin, RD_KAFKA_ADMIN_OP_DESCRIBECONFIGS);
+        client_admin_options(metadata->admin, RD_KAFKA_ADMIN_OP_DESCRIBECONFIGS, TOPIC_ANSWER_MS);
     rd_kafka_ConfigResource_t **resources = mem_array(metadata->count, sizeof(resources[0]));
 
     for (size_t i = 0; i < metadata->count; i++) {
@@ -138,7 +130,6 @@ static void take_id(struct topic_info *info, const rd_kafka_TopicDescription_t *
                        rd_kafka_Uuid_least_significant_bits(id) != 0)) {
         snprintf(info->topic_id, sizeof(info->topic_id), "%s", rd_kafka_Uuid_base64str(id));
     }
-    info->described = true;
 }
 
 /* Some authorizers allow the question but list no operation: then the permissions are unknown. */
