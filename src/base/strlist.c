@@ -29,3 +29,12 @@ void strlist_add(struct strlist *list, char *text)
     list->items = mem_grow(list->items, list->count + 1, sizeof(*list->items));
     list->items[list->count++] = text;
 }
+
+void strlist_add_once(struct strlist *list, char *text)
+{
+    if (strlist_has(list, text)) {
+        free(text);
+    } else {
+        strlist_add(list, text);
+    }
+}

@@ -6,6 +6,20 @@
 
 enum { COUNT_MAX = 16 };
 
+int threads_start(pthread_t *thread, const pthread_attr_t *attributes, void *(*run)(void *),
+                  void *arg)
+{
+    sigset_t all;
+    sigset_t before;
+    int failed;
+
+    sigfillset(&all);
+    pthread_sigmask(SIG_SETMASK, &all, &before);
+    failed = pthread_create(thread, attributes, run, arg);
+    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    return failed;
+}
+
 static void *wait_for_the_others(void *gate)
 {
     pthread_mutex_lock(gate);
@@ -19,21 +33,16 @@ bool threads_try(unsigned count)
     pthread_t threads[COUNT_MAX];
     unsigned made = 0;
     int failed = 0;
-    sigset_t all;
-    sigset_t before;
 
     assert(count <= COUNT_MAX);
-    sigfillset(&all); /* signals are for the main thread */
-    pthread_sigmask(SIG_SETMASK, &all, &before);
     pthread_mutex_lock(&gate);
     while (failed == 0 && made < count) {
-        failed = pthread_create(&threads[made], NULL, wait_for_the_others, &gate);
+        failed = threads_start(&threads[made], NULL, wait_for_the_others, &gate);
         made += failed == 0 ? 1 : 0;
     }
     pthread_mutex_unlock(&gate);
     for (unsigned i = 0; i < made; i++) {
         pthread_join(threads[i], NULL);
     }
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
     return failed == 0;
 }

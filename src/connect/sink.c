@@ -97,9 +97,7 @@ char *sink_fold(const struct sink *sink, char *name)
 
 void sink_note(struct sink *sink, const char *note)
 {
-    if (!strlist_has(&sink->notes, note)) {
-        strlist_add(&sink->notes, mem_text(note));
-    }
+    strlist_add_once(&sink->notes, mem_text(note));
 }
 
 void sink_ask_secret(struct sink *sink, const char *ours)

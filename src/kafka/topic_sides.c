@@ -11,13 +11,7 @@
 
 void topic_sides_add(struct topic_sides *topics, enum side side, char *name)
 {
-    struct strlist *names = &topics->names[side];
-
-    if (strlist_has(names, name)) {
-        free(name);
-    } else {
-        strlist_add(names, name);
-    }
+    strlist_add_once(&topics->names[side], name);
 }
 
 static struct topic_metadata *open_side(rd_kafka_t *admin, struct strlist *names)

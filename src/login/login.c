@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/threads.h"
 #include "config/config_client.h"
 #include "config/config_login.h"
 #include "config/config_names.h"
@@ -10,7 +11,6 @@
 
 #include <assert.h>
 #include <pthread.h>
-#include <signal.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
@@ -268,15 +268,12 @@ static void *run(void *arg)
     return NULL;
 }
 
-/* Under the lock. The thread lasts as long as the process, and blocks all signals: they are for the
- * main thread. */
+/* Under the lock. The thread lasts as long as the process. */
 static int start_thread(void)
 {
     pthread_condattr_t clock;
     pthread_attr_t detached;
     pthread_t thread;
-    sigset_t all;
-    sigset_t before;
     int failed;
 
     pthread_condattr_init(&clock);
@@ -285,10 +282,7 @@ static int start_thread(void)
     pthread_condattr_destroy(&clock);
     pthread_attr_init(&detached);
     pthread_attr_setdetachstate(&detached, PTHREAD_CREATE_DETACHED);
-    sigfillset(&all);
-    pthread_sigmask(SIG_SETMASK, &all, &before);
-    failed = pthread_create(&thread, &detached, run, NULL);
-    pthread_sigmask(SIG_SETMASK, &before, NULL);
+    failed = threads_start(&thread, &detached, run, NULL);
     pthread_attr_destroy(&detached);
     return failed;
 }

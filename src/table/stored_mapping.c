@@ -166,11 +166,7 @@ struct moves {
 /* Takes the statement. Several topics may ask for the same one. */
 static void moves_add(struct moves *moves, char *statement)
 {
-    if (strlist_has(&moves->statements, statement)) {
-        free(statement);
-    } else {
-        strlist_add(&moves->statements, statement);
-    }
+    strlist_add_once(&moves->statements, statement);
 }
 
 static const struct column *moves_column_of(const struct moves *moves, const struct config *config,

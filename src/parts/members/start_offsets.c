@@ -82,15 +82,6 @@ static bool topics_ask_use(struct runtime *runtime, enum side side, const struct
     return ok;
 }
 
-static void names_add_once(struct strlist *names, char *name)
-{
-    if (strlist_has(names, name)) {
-        free(name);
-    } else {
-        strlist_add(names, name);
-    }
-}
-
 static bool unmarked_ask_sql(struct unmarked *unmarked, struct err *err)
 {
     const struct recovery *recovery = unmarked->recovery;
@@ -107,8 +98,8 @@ static bool unmarked_ask_sql(struct unmarked *unmarked, struct err *err)
         strlist_add(&outputs, topic);
     }
     for (size_t i = 0; i < config->input_topics.count; i++) {
-        names_add_once(&outputs,
-                       config_topic_name(config->error_topic, config->input_topics.items[i]));
+        strlist_add_once(&outputs,
+                         config_topic_name(config->error_topic, config->input_topics.items[i]));
     }
     ok = topics_ask_use(runtime, SIDE_INPUTS, &config->input_topics, &has_input, err) &&
          topics_ask_use(runtime, SIDE_OUTPUTS, &outputs, &has_output, err);
@@ -331,7 +322,7 @@ bool start_offsets_warn_of_outputs(struct recovery *recovery, const struct group
     }
     for (size_t i = 0; i < count; i++) {
         if (mark_shows_reading(config, &items[i])) {
-            names_add_once(&outputs, config_topic_name(config->output_topic, items[i].topic));
+            strlist_add_once(&outputs, config_topic_name(config->output_topic, items[i].topic));
         }
     }
     for (size_t i = 0; ok && i < outputs.count; i++) {

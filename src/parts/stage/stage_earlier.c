@@ -36,9 +36,7 @@ static void earlier_list_topics(struct earlier *it)
         strlist_add(&it->topics, by_default);
     }
     for (size_t i = 0; i < it->rows.count; i++) {
-        if (!strlist_has(&it->topics, it->rows.items[i].topic)) {
-            strlist_add(&it->topics, mem_text(it->rows.items[i].topic));
-        }
+        strlist_add_once(&it->topics, mem_text(it->rows.items[i].topic));
     }
 }
 
