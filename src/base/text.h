@@ -46,6 +46,9 @@ char *text_trimmed(const char *text);
  * The caller frees it. */
 char *text_shell_word(const char *text);
 
+/* All are hex digits, in lower case. Reads nothing behind the first byte that is none. */
+bool text_is_hex(const char *text, size_t size);
+
 /* For qsort and bsearch over an array of texts. */
 int text_compare(const void *a, const void *b);
 

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/search.h"
+#include "protocol/batch.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -26,13 +27,13 @@ static size_t find(const struct group_assignment *assignment, const char *topic,
     *is_there = false;
     while (search_next(&search)) {
         const struct assigned_partition *item = &assignment->items[search.at];
-        int order = strcmp(item->topic, topic);
+        int order = partition_compare(item->topic, item->partition, topic, partition);
 
-        if (order == 0 && item->partition == partition) {
+        if (order == 0) {
             *is_there = true;
             break;
         }
-        search_narrow(&search, order < 0 || (order == 0 && item->partition < partition));
+        search_narrow(&search, order < 0);
     }
     return search.at;
 }

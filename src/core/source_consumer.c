@@ -121,12 +121,7 @@ bool source_poll(struct source *source, struct err *err)
 
 static int compare(const struct source_partition *left, const char *topic, int32_t partition)
 {
-    int by_topic = strcmp(left->topic, topic);
-
-    if (by_topic != 0) {
-        return by_topic;
-    }
-    return left->partition < partition ? -1 : left->partition > partition;
+    return partition_compare(left->topic, left->partition, topic, partition);
 }
 
 /* Where it is, or belongs. */

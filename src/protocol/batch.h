@@ -9,6 +9,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 enum {
     TOPIC_NAME_MAX = 249,
@@ -206,5 +207,17 @@ int64_t batch_half(const struct batch *batch);
 /* How many records of the range lie below `offset`, by the last checkpoint. Behind that each offset
  * counts as a record. */
 int64_t batch_records_below(const struct batch *batch, size_t range, int64_t offset);
+
+/* Kafka accepts it as a topic's name. */
+bool topic_name_is_valid(const char *text, size_t size);
+
+/* The order of all sorted lists of partitions, as strcmp tells it. */
+static inline int partition_compare(const char *topic, int32_t partition, const char *other,
+                                    int32_t other_partition)
+{
+    int order = strcmp(topic, other);
+
+    return order != 0 ? order : (partition > other_partition) - (partition < other_partition);
+}
 
 #endif

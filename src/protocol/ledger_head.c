@@ -1,5 +1,7 @@
 #include "protocol/ledger_head.h"
 
+#include "base/text.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,12 +21,7 @@ void ledger_head_format(const struct ledger_head *head, char text[LEDGER_HEAD_TE
 
 bool ledger_head_is_id(struct bytes text)
 {
-    bool is = text.size == UUID_SIZE - 1;
-
-    for (int64_t i = 0; is && i < text.size; i++) {
-        is = (text.at[i] >= '0' && text.at[i] <= '9') || (text.at[i] >= 'a' && text.at[i] <= 'f');
-    }
-    return is;
+    return text.size == UUID_SIZE - 1 && text_is_hex(text.at, UUID_SIZE - 1);
 }
 
 bool ledger_head_is_page_size(int64_t size)

@@ -20,10 +20,10 @@ static size_t offsets_place(const struct shared_offsets *offsets, const char *to
     struct search search = {.until = offsets->count};
 
     while (search_next(&search)) {
-        int order = strcmp(offsets->items[search.at].topic, topic);
+        const struct shared_offset *item = &offsets->items[search.at];
 
         search_narrow(&search,
-                      order < 0 || (order == 0 && offsets->items[search.at].partition < partition));
+                      partition_compare(item->topic, item->partition, topic, partition) < 0);
     }
     return search.at;
 }

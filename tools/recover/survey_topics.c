@@ -119,10 +119,8 @@ static int compare_partitions(const void *a, const void *b)
 {
     const struct survey_partition *one = a;
     const struct survey_partition *other = b;
-    int order = strcmp(one->topic, other->topic);
 
-    return order != 0 ? order
-                      : (one->partition > other->partition) - (one->partition < other->partition);
+    return partition_compare(one->topic, one->partition, other->topic, other->partition);
 }
 
 static void add_partition(struct survey *survey, enum side side, const char *topic,
