@@ -124,7 +124,7 @@ def test_the_sample_runs_as_a_service_with_a_broker_address(at, machine, secured
 
     # An upgrade leaves the user's settings alone, and the job goes on.
     settings = machine.path("/etc/oncesink/orders.conf").read_text()
-    run(machine, blocks("oncesink-upgrade.7", "Every upgrade")[0])
+    run(machine, blocks("oncesink-install.7", "Upgrading")[0])
     assert machine.path("/etc/oncesink/orders.conf").read_text() == settings
     at("feed", topics={"orders": [0, 1, 2]}, count=COUNT, seed=3, first=2 * COUNT)
     await_copied(machine, at, 3 * COUNT)
