@@ -4,6 +4,7 @@
 
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 
 __attribute__((format(printf, 2, 0))) static void strbuf_print(struct buffer *strbuf,
                                                                const char *format, va_list args)
@@ -63,4 +64,18 @@ char *strbuf_quote(const char *text, char quote)
     }
     *to = quote;
     return quoted;
+}
+
+char *strbuf_replace(char *text, const char *old, const char *new)
+{
+    struct buffer result = {0};
+    const char *at = text;
+
+    for (const char *found; *old != '\0' && (found = strstr(at, old)) != NULL;) {
+        strbuf_add(&result, "%.*s%s", (int)(found - at), at, new);
+        at = found + strlen(old);
+    }
+    strbuf_add(&result, "%s", at);
+    free(text);
+    return strbuf_take(&result);
 }

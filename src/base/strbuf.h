@@ -25,4 +25,7 @@ char *strbuf_take(struct buffer *strbuf);
  * string. The caller frees the result. */
 char *strbuf_quote(const char *text, char quote);
 
+/* Takes the text, and returns it with each `old` replaced. The caller frees the result. */
+char *strbuf_replace(char *text, const char *old, const char *new);
+
 #endif

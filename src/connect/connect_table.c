@@ -129,29 +129,14 @@ static void samples_add(const struct connect_table *table, const char *regex,
     free(start.at);
 }
 
-/* Takes `name`, and returns it with each `old` replaced. */
-static char *name_replace(char *name, const char *old, const char *new)
-{
-    struct buffer result = {0};
-    const char *at = name;
-
-    for (const char *found; *old != '\0' && (found = strstr(at, old)) != NULL;) {
-        strbuf_add(&result, "%.*s%s", (int)(found - at), at, new);
-        at = found + strlen(old);
-    }
-    strbuf_add(&result, "%s", at);
-    free(name);
-    return strbuf_take(&result);
-}
-
 /* table.name.format for this value of ${topic}, with our placeholders for the source's names. */
 static char *format_fill(const struct connect_table *table, const char *routed)
 {
-    char *flat = name_replace(mem_text(routed), ".", table->replaces_dots ? "_" : ".");
-    char *name = name_replace(mem_text(table->format), "${topic}", flat);
+    char *flat = strbuf_replace(mem_text(routed), ".", table->replaces_dots ? "_" : ".");
+    char *name = strbuf_replace(mem_text(table->format), "${topic}", flat);
 
-    name = name_replace(name, "${source.schema}", "{schema}");
-    name = name_replace(name, "${source.table}", "{table}");
+    name = strbuf_replace(name, "${source.schema}", "{schema}");
+    name = strbuf_replace(name, "${source.table}", "{table}");
 
     const char *dot = strchr(name, '.');
 
@@ -198,7 +183,7 @@ static char *topic_table(const struct connect_table *table, const char *topic, b
  * it. */
 static char *pattern_fill(const struct connect_table *table, const char *pattern, const char *topic)
 {
-    char *flat = name_replace(mem_text(topic), ".", table->is_lower ? "_" : "?");
+    char *flat = strbuf_replace(mem_text(topic), ".", table->is_lower ? "_" : "?");
     char *half = config_topic_name(pattern, flat);
     char *name = config_table_name(half, topic);
 
