@@ -2,6 +2,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/strbuf.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -30,8 +31,7 @@ struct command {
     pid_t child;    /* leads a process group of its own */
     int64_t end_ms; /* clock_monotonic_ms: then its time is over */
     int fds[STREAMS];
-    char *texts[STREAMS];
-    size_t sizes[STREAMS];
+    struct buffer texts[STREAMS];
 };
 
 /* Returns an error number, or 0. */
@@ -132,16 +132,14 @@ static void command_take(struct command *command, size_t stream)
 {
     char piece[PIECE];
     ssize_t got = read(command->fds[stream], piece, sizeof(piece));
-    size_t size = command->sizes[stream];
+    struct buffer *text = &command->texts[stream];
 
     if (got <= 0) {
         close(command->fds[stream]);
         command->fds[stream] = -1;
-    } else if (size + (size_t)got <= COMMAND_PRINTED_BYTES_MAX) {
-        command->texts[stream] = mem_grow(command->texts[stream], size + (size_t)got + 1, 1);
-        memcpy(command->texts[stream] + size, piece, (size_t)got);
-        command->texts[stream][size + (size_t)got] = '\0';
-        command->sizes[stream] += (size_t)got;
+    } else if (text->size + (size_t)got <= COMMAND_PRINTED_BYTES_MAX) {
+        buffer_put(text, piece, (size_t)got);
+        *buffer_room(text, 1) = '\0';
     }
 }
 
@@ -217,16 +215,16 @@ bool command_run(const char *line, int64_t timeout_ms, char **printed_out, struc
         kill(-command.child, SIGKILL);
         (void)waitpid(command.child, &status, 0);
     } else {
-        done = done && command_judge(status, command.texts[COMPLAINTS], err);
+        done = done && command_judge(status, command.texts[COMPLAINTS].at, err);
     }
     if (done) {
-        *printed_out = text_trimmed(command.texts[PRINTED] != NULL ? command.texts[PRINTED] : "");
+        *printed_out = text_trimmed(strbuf_text(&command.texts[PRINTED]));
     }
     for (size_t i = 0; i < STREAMS; i++) {
         if (command.fds[i] >= 0) {
             close(command.fds[i]);
         }
-        free(command.texts[i]);
+        buffer_deinit(&command.texts[i]);
     }
     return done;
 }

@@ -3,6 +3,7 @@
 #include "formats/avro_decimal.h"
 
 #include "formats/avro_schema.h"
+#include "formats/json_writer.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -43,16 +44,6 @@ static void put_point(struct buffer *json, bool negative, const char *text, size
     json->size += (size_t)(to - start);
 }
 
-/* Puts the digits before `end`, and returns where they begin. */
-static char *digits_of(uint64_t number, char *end)
-{
-    do {
-        *--end = (char)('0' + number % 10);
-        number /= 10;
-    } while (number > 0);
-    return end;
-}
-
 /* The amount of a two's complement; returns how many parts it has. */
 static size_t load_parts(const uint8_t *bytes, size_t size, bool negative, uint32_t parts[PARTS])
 {
@@ -82,7 +73,7 @@ void avro_put_decimal(struct buffer *json, const uint8_t *bytes, size_t size, ui
         for (size_t i = 0; i < size; i++) {
             number = number << 8 | bytes[i];
         }
-        at = digits_of(negative ? 0 - number : number, end);
+        at = json_digits(negative ? 0 - number : number, end);
     } else {
         uint32_t parts[PARTS];
         size_t count = load_parts(bytes, size, negative, parts);
@@ -97,7 +88,7 @@ void avro_put_decimal(struct buffer *json, const uint8_t *bytes, size_t size, ui
                 rest %= GROUP_UNIT;
             }
             memset(group, '0', GROUP);
-            digits_of(rest, at);
+            json_digits(rest, at);
             at = group;
             while (count > 0 && parts[count - 1] == 0) {
                 count--;

@@ -174,8 +174,7 @@ bool json_read_base64(struct buffer *writer, const char *text, size_t size, bool
 
 /* ---- numbers ---- */
 
-/* Puts the digits before `end`, and returns where they begin. */
-static char *digits_of(uint64_t number, char *end)
+char *json_digits(uint64_t number, char *end)
 {
     static const char PAIRS[] = "00010203040506070809101112131415161718192021222324"
                                 "25262728293031323334353637383940414243444546474849"
@@ -199,7 +198,7 @@ void json_put_uint(struct buffer *writer, uint64_t number)
 {
     char text[20];
     char *end = text + sizeof(text);
-    char *at = digits_of(number, end);
+    char *at = json_digits(number, end);
 
     if (number < 10) { /* a size that the compiler knows needs no call */
         buffer_put(writer, at, 1);
@@ -233,12 +232,12 @@ static bool put_millionths(struct buffer *writer, double number)
     }
     whole = (uint64_t)millionths / (uint64_t)unit;
     /* The 1 keeps the zeros behind the point. */
-    at = digits_of((uint64_t)millionths % (uint64_t)unit + (uint64_t)unit, end);
+    at = json_digits((uint64_t)millionths % (uint64_t)unit + (uint64_t)unit, end);
     while (end > at + 2 && end[-1] == '0') {
         end--;
     }
     *at = '.';
-    at = digits_of(whole, at);
+    at = json_digits(whole, at);
     if (signbit(number)) {
         *--at = '-';
     }

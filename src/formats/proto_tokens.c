@@ -62,14 +62,9 @@ static const char *string_end(const char *at, const char *end)
 /* A letter of UTF-8, or one byte that is none. */
 static size_t letter_size(const char *at, const char *end)
 {
-    enum { LETTER_BYTES_MAX = 4 };
+    size_t size = text_letter_size((unsigned char)*at);
 
-    for (size_t size = 1; size <= LETTER_BYTES_MAX && size <= (size_t)(end - at); size++) {
-        if (text_valid(at, size) == size) {
-            return size;
-        }
-    }
-    return 1;
+    return size > 1 && size <= (size_t)(end - at) && text_valid(at, size) == size ? size : 1;
 }
 
 bool proto_next(struct proto_tokens *tokens)
