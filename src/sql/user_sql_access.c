@@ -51,18 +51,14 @@ static int authorize_table(struct user_sql *sql, int action, const char *table)
         return SQLITE_OK;
     }
     if (action == SQLITE_READ) {
-        if (!strlist_has(&sql->read, table)) {
-            strlist_add(&sql->read, mem_text(table));
-        }
+        strlist_add_once(&sql->read, mem_text(table));
         return SQLITE_OK;
     }
     if (strncasecmp(table, "sqlite_", strlen("sqlite_")) == 0) {
         return forbid(sql, "%s can't be written", table);
     }
     sql->changes_tables = true;
-    if (!strlist_has(&sql->filled, table)) {
-        strlist_add(&sql->filled, mem_text(table));
-    }
+    strlist_add_once(&sql->filled, mem_text(table));
     return SQLITE_OK;
 }
 
