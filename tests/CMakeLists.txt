@@ -48,6 +48,7 @@ foreach(probe IN LISTS probes)
   add_program(broker ${probe} tests/broker)
   target_link_libraries(${target} PRIVATE oncesink)
 endforeach()
+target_link_libraries(broker_mysql_client PRIVATE compare)
 
 # ── fuzz/fuzz_NAME.c replays fuzz/corpus/NAME as a plain test ───────────────────────────────────
 
@@ -103,6 +104,9 @@ set_tests_properties(ledger/test_ledger_fault PROPERTIES COST 100) # the longest
 if(ONCESINK_SANITIZE)
   target_compile_definitions(ledger_test_ledger_fault PRIVATE SANITIZED)
 endif()
+foreach(name compare_verdict comparison mysql_table)
+  target_link_libraries(unit_test_${name} PRIVATE compare)
+endforeach()
 target_link_libraries(unit_test_simulate PRIVATE simulate)
 target_link_libraries(flow_test_demo_reader PRIVATE demo_reader)
 target_link_options(flow_test_client_end PRIVATE

@@ -1,9 +1,21 @@
 # The programs beside the service. Each is all C files of its folder.
 
-file(GLOB recover_sources CONFIGURE_DEPENDS recover/*.c)
+# What `compare` and `repair` do in the databases. Tests look at it, too.
+file(GLOB compare_sources CONFIGURE_DEPENDS recover/compare/*.c)
+add_library(compare STATIC ${compare_sources})
+target_include_directories(compare PUBLIC ${CMAKE_CURRENT_SOURCE_DIR}
+                           PRIVATE ${CMAKE_BINARY_DIR}/generated)
+target_include_directories(compare SYSTEM PRIVATE ${PQ_INCLUDE_DIRS})
+target_link_libraries(compare PUBLIC oncesink)
+if(MARIADB_FOUND)
+  list(TRANSFORM MARIADB_INCLUDE_DIRS PREPEND -isystem OUTPUT_VARIABLE mariadb_includes)
+  set_property(SOURCE recover/compare/mysql_client.c PROPERTY COMPILE_OPTIONS -DONCESINK_MARIADB
+               ${mariadb_includes})
+endif()
+
+file(GLOB recover_sources CONFIGURE_DEPENDS recover/*.c recover/commands/*.c recover/survey/*.c)
 add_executable(oncesink-recover ${recover_sources} commands.c)
-target_include_directories(oncesink-recover PRIVATE ${CMAKE_CURRENT_SOURCE_DIR})
-target_link_libraries(oncesink-recover PRIVATE oncesink)
+target_link_libraries(oncesink-recover PRIVATE compare)
 
 # Tests look at its parts, too.
 file(GLOB simulate_sources CONFIGURE_DEPENDS simulate/*.c)

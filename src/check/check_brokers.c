@@ -13,17 +13,17 @@
 #include "config/config_format.h"
 #include "config/config_inputs.h"
 #include "config/config_tools.h"
-#include "core/transaction.h"
+#include "job/core/transaction.h"
+#include "job/guards/clusters.h"
+#include "job/guards/patterns.h"
+#include "job/serde/schema_cache.h"
+#include "job/stage/pipeline.h"
 #include "kafka/client.h"
 #include "kafka/create_topic.h"
 #include "kafka/group_offsets.h"
 #include "kafka/list_offsets.h"
 #include "kafka/topic_sides.h"
 #include "ledger/ledger.h"
-#include "parts/clusters/clusters.h"
-#include "parts/patterns/patterns.h"
-#include "parts/serde/schema_cache.h"
-#include "parts/stage/pipeline.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

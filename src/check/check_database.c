@@ -3,12 +3,12 @@
 
 #include "base/mem.h"
 #include "base/strbuf.h"
+#include "job/database/database_admin.h"
+#include "job/database/database_columns.h"
+#include "job/database/second_writer.h"
+#include "job/stage/pipeline.h"
 #include "ledger/ledger_scratch.h"
-#include "parts/database/database_admin.h"
-#include "parts/database/database_columns.h"
-#include "parts/database/second_writer.h"
-#include "parts/stage/pipeline.h"
-#include "table/row_line.h"
+#include "table/target/row_line.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

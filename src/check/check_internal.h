@@ -3,10 +3,10 @@
 #define CHECK_INTERNAL_H
 
 #include "config/config.h"
+#include "job/failover/ledger_topic.h"
 #include "kafka/list_offsets.h"
 #include "kafka/topic_sides.h"
 #include "ledger/ledger.h"
-#include "parts/ledger_topic/ledger_topic.h"
 
 #include <librdkafka/rdkafka.h>
 #include <stdio.h>

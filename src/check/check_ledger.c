@@ -3,13 +3,13 @@
 
 #include "base/advice.h"
 #include "base/mem.h"
-#include "core/ownership.h"
+#include "job/core/ownership.h"
 #include "kafka/group_offsets.h"
 #include "kafka/start_group.h"
 #include "ledger/ledger.h"
-#include "parts/clusters/clusters.h"
+#include "job/guards/clusters.h"
 #include "protocol/shared_offsets.h"
-#include "parts/database/second_writer.h"
+#include "job/database/second_writer.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -13,12 +13,12 @@
 #include "base/clamp.h"
 #include "base/clock.h"
 #include "check/rehearsal.h"
-#include "core/range_reader.h"
+#include "job/core/range_reader.h"
+#include "job/stage/batch_load.h"
 #include "kafka/group_members.h"
 #include "kafka/group_offsets.h"
 #include "ledger/ledger_scratch.h"
-#include "parts/stage/batch_load.h"
-#include "table/target.h"
+#include "table/target/target.h"
 
 #include <inttypes.h>
 

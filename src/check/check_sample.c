@@ -2,10 +2,10 @@
 #include "check/check_internal.h"
 
 #include "base/log.h"
-#include "core/range_reader.h"
-#include "parts/stage/batch_load.h"
-#include "table/append.h"
-#include "table/near_miss.h"
+#include "job/core/range_reader.h"
+#include "job/stage/batch_load.h"
+#include "table/ddl/append.h"
+#include "table/target/near_miss.h"
 
 enum { SAMPLE_MS = 5000, TABLE_RECORDS = 100 };
 

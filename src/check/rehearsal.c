@@ -2,7 +2,7 @@
 
 #include "base/strbuf.h"
 #include "base/text.h"
-#include "table/coerce.h"
+#include "table/value/coerce.h"
 
 #include <yyjson.h>
 

@@ -9,8 +9,8 @@
 #define REHEARSAL_H
 
 #include "check/check_internal.h"
-#include "parts/database/database_admin.h"
-#include "table/row.h"
+#include "job/database/database_admin.h"
+#include "table/row/row.h"
 
 struct rehearsal;
 

@@ -7,10 +7,10 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "ledger/ledger_scratch.h"
-#include "parts/database/database_columns.h"
-#include "parts/stage/bad_records.h"
-#include "parts/stage/pipeline.h"
-#include "parts/serde/serde.h"
+#include "job/database/database_columns.h"
+#include "job/stage/bad_records.h"
+#include "job/stage/pipeline.h"
+#include "job/serde/serde.h"
 #include "sql/record_json.h"
 
 #include <errno.h>

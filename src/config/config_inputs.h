@@ -19,7 +19,7 @@ void config_inputs_choose(const struct config *config, const struct strlist *the
                           struct strlist *chosen_out, struct strlist *too_long_out);
 
 /* output.topic or error.topic could give this name, on the inputs' cluster. Whether the job does
- * write there, parts/patterns finds out. */
+ * write there, job/guards/patterns.h finds out. */
 bool config_inputs_is_like_output(const struct config *config, const char *topic);
 
 /* input.topics has the topic's name; a pattern isn't enough. */

@@ -1,5 +1,5 @@
 /* Settings of a log-in by token. librdkafka never gets them: it knows the names of most, but is
- * built without libcurl. login/login.c reads them. They can stand behind `output.` as all settings
+ * built without libcurl. login.c reads them. They can stand behind `output.` as all settings
  * with which a cluster is reached. Main thread. */
 #ifndef CONFIG_LOGIN_H
 #define CONFIG_LOGIN_H

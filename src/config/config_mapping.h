@@ -1,4 +1,4 @@
-/* The lists of output.table.rename, exclude, include and key.fields, as texts. table/mapping.h says
+/* The lists of output.table.rename, exclude, include and key.fields, as texts. mapping.h says
  * what their entries mean. Main thread. */
 #ifndef CONFIG_MAPPING_H
 #define CONFIG_MAPPING_H

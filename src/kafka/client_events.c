@@ -6,8 +6,8 @@
 #include "base/mem.h"
 #include "base/threads.h"
 #include "kafka/client_cluster.h"
+#include "kafka/login/login.h"
 #include "kafka/resend_guard.h"
-#include "login/login.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -6,8 +6,8 @@
 #include "base/log.h"
 #include "config/config_renew.h"
 #include "kafka/client.h"
-#include "login/login.h"
-#include "login/login_tls.h"
+#include "kafka/login/login.h"
+#include "kafka/login/login_tls.h"
 
 enum { LOOK_EVERY_MS = 1000 };
 

@@ -1,10 +1,10 @@
-/* The stored forms of tables (table/table_form.h), which the view oncesink_table_forms shows. Only
+/* The stored forms of tables (table_form.h), which the view oncesink_table_forms shows. Only
  * the upgrade gives a table one. A scratch ledger answers as its file would. Main thread. */
 #ifndef LEDGER_FORM_H
 #define LEDGER_FORM_H
 
 #include "ledger/ledger.h"
-#include "table/table_form.h"
+#include "table/def/table_form.h"
 
 /* The table's form. A table of the ledger keeps it when it is renamed, and loses it when it is
  * dropped. `in_database`: it is a table of PostgreSQL, with its name as in struct rows. The ledger

@@ -6,7 +6,7 @@
 
 #include "ledger/ledger.h"
 
-/* This kind has the job's rule for partitioned copies (table/table_form.h). */
+/* This kind has the job's rule for partitioned copies (table/def/table_form.h). */
 #define STATE_PARTITIONED_KEY "partitioned_key"
 
 /* This kind has a row if pipeline.json = auto means library. */

@@ -1,5 +1,5 @@
 /* Releases have made different rows of the same record. A table that one of them has filled must go
- * on in the same way, so it gets a form (table/table_form.h). This runs once, in the transaction of
+ * on in the same way, so it gets a form (table_form.h). This runs once, in the transaction of
  * the migration.
  *
  * Which tables are old? In a ledger of 0.3 or before, all. Releases 0.4 to 0.8 have noted them:

@@ -3,7 +3,7 @@
 #include "postgres/postgres_writer.h"
 
 #include "base/text.h"
-#include "table/nul.h"
+#include "table/value/nul.h"
 
 enum { VALUE_SHOWN = 100 }; /* bytes of it in a message */
 

@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "base/strbuf.h"
 #include "config/config_inputs.h"
-#include "table/table_form.h"
+#include "table/def/table_form.h"
 
 #include <inttypes.h>
 #include <stdlib.h>

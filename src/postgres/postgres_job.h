@@ -43,9 +43,9 @@ struct postgres_job {
     char incarnation[INCARNATION_SIZE];
     struct ledger_repeats repeats; /* only postgres_job_read_inputs reads them */
     const char *forms; /* of ledger_form_export, only for postgres_job_commit; NULL = none */
-    enum partitioned_key partitioned_key; /* the job's (table/table_form.h), likewise */
+    enum partitioned_key partitioned_key; /* the job's (table/def/table_form.h), likewise */
     const char *tables;  /* likewise: which topic fills which, as [{"topic":"a","oid":1},…] */
-    const char *mapping; /* likewise (table/stored_mapping.h); NULL = the row keeps its own */
+    const char *mapping; /* likewise (stored_mapping.h); NULL = the row keeps its own */
     bool has_table;
     bool is_shared; /* several processes share the job: oncesink_offset tells how far it is */
 };
@@ -66,7 +66,7 @@ MUST_CHECK bool postgres_job_read_inputs(struct postgres *postgres, const char *
 MUST_CHECK bool postgres_job_read_facts(struct postgres *postgres, const char *job, char **json_out,
                                         struct err *err);
 
-/* The job's rule for partitioned copies (table/table_form.h). `ours`: what the ledger has. That counts
+/* The job's rule for partitioned copies (table_form.h). `ours`: what the ledger has. That counts
  * if the row doesn't tell, and a shared job's row then gets it for the other members. */
 MUST_CHECK bool postgres_job_agree_on_key(struct postgres *postgres, const char *job,
                                           enum partitioned_key ours, enum partitioned_key *key_out,
@@ -77,7 +77,7 @@ struct postgres_mapping {
     bool has_rows; /* the job has written a batch, so there is a text */
 };
 
-/* The mapping in the job's row (table/stored_mapping.h). The table may be missing. */
+/* The mapping in the job's row (table/target/stored_mapping.h). The table may be missing. */
 MUST_CHECK bool postgres_job_read_mapping(struct postgres *postgres, const char *job,
                                           struct postgres_mapping *mapping_out, struct err *err);
 

@@ -1,7 +1,7 @@
 #include "postgres/postgres_writer.h"
 
-#include "table/cell.h"
-#include "table/coerce.h"
+#include "table/value/cell.h"
+#include "table/value/coerce.h"
 
 #include <arpa/inet.h>
 

@@ -8,7 +8,7 @@
 #define POSTGRES_LOOKUP_H
 
 #include "postgres/postgres.h"
-#include "table/table_def.h"
+#include "table/def/table_def.h"
 
 /* What a column should have. The statements know these letters. */
 enum lookup_want {

@@ -45,7 +45,7 @@ MUST_CHECK bool postgres_offset_begin(struct postgres *postgres, const char *job
                                       const struct shared_offsets *partitions,
                                       struct postgres_xact_start *begun_out, struct err *err);
 
-/* Notes in the job's row whether one or more tables have had an upsert (table/near_miss.h), in a
+/* Notes in the job's row whether one or more tables have had an upsert (near_miss.h), in a
  * transaction of its own. A note never goes from true to false. */
 MUST_CHECK bool postgres_offset_note_upserts(struct postgres *postgres, const char *job,
                                              const struct strlist *tables, bool has_upsert,

@@ -5,8 +5,8 @@
 #include "postgres/postgres_writer.h"
 
 #include "base/log.h"
-#include "table/row.h"
-#include "table/warning.h"
+#include "table/def/warning.h"
+#include "table/row/row.h"
 
 enum { RESET_CHECKS_MAX = 100 }; /* only so many rows are checked for missing fields */
 

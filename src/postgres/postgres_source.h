@@ -1,11 +1,11 @@
 /* The table oncesink_source in the copy's database. For each input topic it says which table the
- * job fills, and what the change events tell of their source (change/source_table.h). Only a job
+ * job fills, and what the change events tell of their source (source_table.h). Only a job
  * with source.database writes it. Main thread. */
 #ifndef POSTGRES_SOURCE_H
 #define POSTGRES_SOURCE_H
 
-#include "change/source_table.h"
 #include "postgres/postgres.h"
+#include "table/change/source_table.h"
 
 struct source_topic {
     char *topic;

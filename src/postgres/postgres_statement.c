@@ -8,7 +8,7 @@
 #include "postgres/postgres_writer.h"
 
 #include "base/strbuf.h"
-#include "table/row.h"
+#include "table/row/row.h"
 
 #define FLAGS "oncesink_marks"
 

@@ -4,7 +4,7 @@
 
 #include "postgres/postgres.h"
 #include "protocol/rows.h"
-#include "table/table_def.h"
+#include "table/def/table_def.h"
 
 /* A cache of the definitions of the tables that were asked for. Zero at first. */
 struct postgres_tables {

@@ -1,5 +1,5 @@
 /* Many new rows without defaults go by COPY. All others go by statements with arrays of values, in
- * the rounds of table/rounds.h. These statements are pipelined: none waits for the one before it.
+ * the rounds of rounds.h. These statements are pipelined: none waits for the one before it.
  *
  * All rows are tried first, those of many tables in one pipeline. Each table has a savepoint. If
  * PostgreSQL refuses a table's rows, it skips the rest of the pipeline. Then chunks of these rows
@@ -15,7 +15,7 @@
 #include "postgres/postgres_writer.h"
 
 #include "base/failpoint.h"
-#include "table/row.h"
+#include "table/row/row.h"
 
 enum {
     COPY_BYTES = 64 << 10,       /* are sent at once */

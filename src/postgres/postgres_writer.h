@@ -12,8 +12,8 @@
 #define POSTGRES_WRITER_H
 
 #include "postgres/postgres_write.h"
-#include "table/rounds.h"
-#include "table/version_guard.h"
+#include "table/row/rounds.h"
+#include "table/row/version_guard.h"
 
 #include <assert.h>
 

@@ -41,7 +41,7 @@ struct batch_run {
     const char *default_topic;  /* where a row goes that names no topic; NULL = each must */
     const int32_t *partitions;  /* how many each input has; NULL = those of the ranges */
     bool is_retry;              /* the records were set aside earlier */
-    struct later_events *later; /* of a retry (table/later_events.h); else NULL */
+    struct later_events *later; /* of a retry (table/row/later_events.h); else NULL */
     bool can_keep;              /* messages may advise on.bad.record = keep */
     bool is_large;              /* in a backlog of random keys */
     bool two_clusters;          /* an output may have an input's name */

@@ -15,7 +15,7 @@ struct bytes {
     int64_t size; /* −1 = null; an empty value isn't null */
 };
 
-/* FNV-1a. Begin with BYTES_FNV_FIRST. Ledgers store its values (change/repeats.h), so it must never
+/* FNV-1a. Begin with BYTES_FNV_FIRST. Ledgers store its values (repeats.h), so it must never
  * change, and base/hash.h is no substitute. */
 #define BYTES_FNV_FIRST UINT64_C(14695981039346656037)
 

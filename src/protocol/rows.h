@@ -48,7 +48,7 @@ enum { STAMP_SIZE = 17 }; /* names one staging of a batch: 16 hex digits and a z
 /* A last column of this name says what the row does: the table follows a topic. */
 #define ROWS_DELETES "oncesink_deletes"
 
-/* The last letter of that column. table/row.h tells what they mean. */
+/* The last letter of that column. table/row/row.h tells what they mean. */
 enum rows_op {
     ROWS_WRITE = '0',
     ROWS_DELETE = '1',
@@ -61,7 +61,7 @@ enum {
     ROWS_UPDATE = 'u', /* may stand before ROWS_WRITE */
 };
 
-/* Behind a backslash at the beginning of a value. table/cell.h tells what they mean. */
+/* Behind a backslash at the beginning of a value. table/value/cell.h tells what they mean. */
 enum rows_flag {
     ROWS_NO_FLAG = 0,
     ROWS_DEFAULT = 'D',
@@ -97,7 +97,7 @@ struct rows_table {
      * key identifies a row, and beside ROWS_DELETES a null is the default. */
     char *roles;
     enum rows_conflict conflict;
-    uint64_t mapping_id;   /* of the mapping that has made the rows (table/stored_mapping.h) */
+    uint64_t mapping_id;   /* of the mapping that has made the rows (stored_mapping.h) */
     bool is_retry;         /* their records may be older than those that the table has got since */
     bool is_one_partition; /* … of the one that fills the table */
     bool spares_marked;    /* of a retry, as in struct version_guard */

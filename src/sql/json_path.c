@@ -3,7 +3,7 @@
 
 #include "base/mem.h"
 #include "base/strbuf.h"
-#include "change/change.h"
+#include "table/change/change.h"
 
 #include <ctype.h>
 #include <stdlib.h>

@@ -5,7 +5,7 @@
  * each further question to SQLite would cost several copies more. */
 #include "sql/record_json.h"
 
-#include "change/change.h"
+#include "table/change/change.h"
 #include "base/buffer.h"
 #include "base/mem.h"
 #include "formats/json_reader.h"

@@ -1,7 +1,7 @@
 /* The table `batch_changes`: the records of `batch` as changes of rows, for tables that follow a
  * topic.
  *
- * - They come in the order of time (change/change_order.h).
+ * - They come in the order of time (table/change/change_order.h).
  * - `key` and `value` are what the row is made of: without the schema that Kafka Connect writes,
  *   and of a change event (Debezium) the row after the change. NULL: the row was deleted.
  * - `typed_key` and `typed_value` are the same, with the value that each typed field means.
@@ -10,9 +10,9 @@
 #include "sql/user_sql_internal.h"
 
 #include "base/mem.h"
-#include "change/change.h"
-#include "change/change_order.h"
-#include "table/logical_type.h"
+#include "table/change/change.h"
+#include "table/change/change_order.h"
+#include "table/value/logical_type.h"
 
 #include <stdlib.h>
 #include <string.h>

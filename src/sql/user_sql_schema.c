@@ -12,8 +12,8 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "table/target.h"
-#include "table/warning.h"
+#include "table/def/warning.h"
+#include "table/target/target.h"
 
 #include <inttypes.h>
 #include <search.h>

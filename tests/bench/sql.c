@@ -1,5 +1,5 @@
 /* What the SQL of a pipeline costs: user_sql_run over orders in memory, and the storing of what it
- * left, as src/parts/stage/stage.c does it. No Kafka.
+ * left, as src/job/stage/stage.c does it. No Kafka.
  *
  *     build/release/bench/sql [--batches N] [--records N] [--size BYTES] [--sql FILE]
  *                             [--folder DIR]

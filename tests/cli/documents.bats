@@ -65,7 +65,7 @@ END
 }
 
 @test "the demo of a shared job ends well, and leaves nothing behind" {
-    TMPDIR=$BATS_TEST_TMPDIR /usr/bin/python3 -B src/demo/shared.py
+    TMPDIR=$BATS_TEST_TMPDIR /usr/bin/python3 -B tools/demos/shared.py
     [ -z "$(ls -A "$BATS_TEST_TMPDIR")" ]
 }
 

@@ -14,7 +14,7 @@ setup() {
     mkdir tools
     cp -r "$root/src" .
     cp -r "$root/tools/recover" tools
-    cat >>src/table/target.c <<'END'
+    cat >>src/table/target/target.c <<'END'
     log_warning("a new " "warning");
     log_warning("%s", text);
     log_warning("another one that has no effect");

@@ -3,7 +3,7 @@
     messages.py TOP    prints what disagrees, and exits with 1 then
 
 A quote is code in a table's column "message"; `...` in it stands for a value. A new warning needs a
-quote, or an entry in UNLISTED. Each row of table/warning.c needs one message, and its quote.
+quote, or an entry in UNLISTED. Each row of table/def/warning.c needs one message, and its quote.
 
 It also finds the sentences that Python's tests look for, and that no message has. See FOREIGN.
 """
@@ -162,8 +162,8 @@ def faults_of_tests(top: pathlib.Path, texts: str) -> Iterator[str]:
 
 
 def table_of(top: pathlib.Path) -> dict[str, str | None]:
-    """The rows of table/warning.c, each with its name; None: it has no metric."""
-    rows = re.findall(r'\[(WARN_\w+)\] = \{"(.*?)",\s+WARNING_(\w+)_METRIC', (top / "src/table/warning.c").read_text())
+    """The rows of table/def/warning.c, each with its name; None: it has no metric."""
+    rows = re.findall(r'\[(WARN_\w+)\] = \{"(.*?)",\s+WARNING_(\w+)_METRIC', (top / "src/table/def/warning.c").read_text())
     return {warning: None if metric == "NO" else name for warning, name, metric in rows}
 
 
@@ -202,7 +202,7 @@ def faults(top: pathlib.Path) -> Iterator[str]:
                     yield f"{file.name}: not in the row of {name}: {text}"
             if not rows and (ids or not any(says(text, quote) for quote in unlisted)):
                 yield f"{file.name}: not on the page: {text}"
-            elif not ids and file.parent.name == "table" and file.name != "drift.c":
+            elif not ids and file.parents[1].name == "table" and file.name != "drift.c":
                 yield f"{file.name}: not in the table of warnings: {text}"
 
     yield from (f"{warning} has {raised.count(warning)} messages" for warning in table if raised.count(warning) != 1)

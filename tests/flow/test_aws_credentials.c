@@ -1,6 +1,6 @@
 /* Credentials are found where Amazon's own tools find them. Every service is this test's own, on
  * 127.0.0.1: no test may ask a real one, so set_up gives each an address that is ours. */
-#include "login/aws_credentials.h"
+#include "kafka/login/aws_credentials.h"
 
 #include "base/command.h"
 #include "base/mem.h"

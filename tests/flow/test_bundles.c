@@ -4,7 +4,7 @@
 #include "support_mock.h"
 
 #include "base/clock.h"
-#include "core/producer.h"
+#include "job/core/producer.h"
 #include "protocol/provenance.h"
 
 #include <stdio.h>

@@ -2,7 +2,7 @@
 #include "support_mock.h"
 
 #include "base/clock.h"
-#include "core/transaction.h"
+#include "job/core/transaction.h"
 
 enum { WAIT_MS_MAX = 30000, STEP_MS = 50, ANSWER_MS = 1000 };
 enum { METADATA_KEY = 3, DYING = 1, COORDINATOR = 2 };

@@ -1,6 +1,6 @@
 /* The server of http.listen, asked over its socket while the main thread goes on exchanging what it
  * answers. */
-#include "parts/status/http.h"
+#include "job/status/http.h"
 
 #include "base/mem.h"
 

@@ -4,8 +4,8 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/strlist.h"
+#include "job/status/input_lag.h"
 #include "ledger/ledger_status.h"
-#include "parts/status/input_lag.h"
 
 #include <stdio.h>
 #include <stdlib.h>

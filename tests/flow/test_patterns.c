@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "config/config_inputs.h"
 #include "config/config_list.h"
-#include "parts/patterns/patterns.h"
+#include "job/guards/patterns.h"
 
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
 #include "support_mock.h"
 
 #include "base/clock.h"
-#include "core/producer.h"
+#include "job/core/producer.h"
 
 #include <unistd.h>
 

@@ -3,7 +3,7 @@
 
 #include "base/clock.h"
 #include "base/wait.h"
-#include "core/range_reader.h"
+#include "job/core/range_reader.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -2,9 +2,9 @@
 #include "support_mock.h"
 
 #include "base/clock.h"
-#include "core/source_internal.h"
-#include "parts/slow_fetch/slow_fetch_probe.h"
-#include "parts/stage/read_ahead.h"
+#include "job/core/source_internal.h"
+#include "job/guards/slow_fetch_probe.h"
+#include "job/stage/read_ahead.h"
 
 #include <poll.h>
 #include <stdio.h>

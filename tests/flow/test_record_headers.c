@@ -1,7 +1,7 @@
 /* What records of an error topic say of their input record, as librdkafka reads them back. */
 #include "support_mock.h"
 
-#include "core/range_reader.h"
+#include "job/core/range_reader.h"
 #include "kafka/record_headers.h"
 #include "protocol/packed_headers.h"
 

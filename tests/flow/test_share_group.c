@@ -2,7 +2,7 @@
  * offsets, and brokers answer that the consumer group doesn't exist. */
 #include "support_mock.h"
 
-#include "core/transaction.h"
+#include "job/core/transaction.h"
 #include "kafka/group_offsets.h"
 
 #include <poll.h>

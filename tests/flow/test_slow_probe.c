@@ -3,9 +3,9 @@
 #include "support_mock.h"
 
 #include "base/clock.h"
-#include "core/source.h"
-#include "parts/slow_fetch/slow_fetch_probe.h"
-#include "parts/slow_fetch/slow_fetch_second.h"
+#include "job/core/source.h"
+#include "job/guards/slow_fetch_probe.h"
+#include "job/guards/slow_fetch_second.h"
 
 #include <poll.h>
 #include <stdlib.h>

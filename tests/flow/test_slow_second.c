@@ -2,10 +2,10 @@
 #include "support_mock.h"
 
 #include "base/clock.h"
-#include "core/source.h"
-#include "core/source_internal.h"
+#include "job/core/source.h"
+#include "job/core/source_internal.h"
+#include "job/guards/slow_fetch_second.h"
 #include "kafka/client_reaper.h"
-#include "parts/slow_fetch/slow_fetch_second.h"
 
 #include <poll.h>
 #include <stdio.h>

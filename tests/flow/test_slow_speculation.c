@@ -3,7 +3,7 @@
 #include "support_mock.h"
 
 #include "base/clock.h"
-#include "core/reader.h"
+#include "job/core/reader.h"
 
 #include <poll.h>
 #include <stdio.h>

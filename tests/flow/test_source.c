@@ -2,7 +2,7 @@
 #include "support_mock.h"
 
 #include "base/clock.h"
-#include "core/source.h"
+#include "job/core/source.h"
 
 #include <poll.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 
 #include "base/mem.h"
 #include "base/strlist.h"
-#include "core/topics_inputs.h"
+#include "job/core/topics_inputs.h"
 
 #include <stdio.h>
 #include <stdlib.h>

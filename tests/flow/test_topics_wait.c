@@ -6,15 +6,15 @@
 #include "base/strlist.h"
 #include "base/wait.h"
 #include "config/config_names.h"
-#include "core/keeper.h"
-#include "core/topics.h"
-#include "core/topics_outputs.h"
+#include "job/core/keeper.h"
+#include "job/core/topics.h"
+#include "job/core/topics_outputs.h"
+#include "job/guards/clusters.h"
+#include "job/guards/create.h"
+#include "job/guards/lost.h"
+#include "job/guards/topic_pause.h"
+#include "job/stage/stage_internal.h"
 #include "kafka/client_cluster.h"
-#include "parts/clusters/clusters.h"
-#include "parts/create/create.h"
-#include "parts/lost/lost.h"
-#include "parts/stage/stage_internal.h"
-#include "parts/topic_pause/topic_pause.h"
 
 #include <stdlib.h>
 #include <string.h>

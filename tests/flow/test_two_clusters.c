@@ -3,9 +3,9 @@
 
 #include "base/strlist.h"
 #include "config/config_names.h"
+#include "job/guards/clusters.h"
 #include "kafka/client_cluster.h"
 #include "kafka/topic_sides.h"
-#include "parts/clusters/clusters.h"
 
 #include <string.h>
 

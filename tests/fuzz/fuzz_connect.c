@@ -3,7 +3,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "config/config.h"
-#include "connect/connect.h"
+#include "config/connect/connect.h"
 
 #include <assert.h>
 #include <string.h>

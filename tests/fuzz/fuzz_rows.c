@@ -3,7 +3,7 @@
  *
  *     output.table.key=key             a setting; with output.database the rows are PostgreSQL's
  *     CREATE TABLE a (…)               the tables, if they exist: in the ledger,
- *     {"name":"a","database":true,…}   or in PostgreSQL (table/table_def.h), one for each topic
+ *     {"name":"a","database":true,…}   or in PostgreSQL (table/def/table_def.h), one for each topic
  *
  *     0  KEY  VALUE  HEADER  VALUE …   a record, with tabs between; \N is null. 0 and 1 are the
  *                                      partitions of the topic a, and 2 is the topic b
@@ -15,12 +15,12 @@
  *   - a line for COPY has one value for each column, and comes back from the ledger's blob;
  *   - these lines are the same if they are made ahead, and each schema is held only once. */
 #include "base/count.h"
+#include "job/database/database_columns.h"
+#include "job/stage/bad_records.h"
 #include "ledger/ledger_internal.h"
 #include "ledger/ledger_scratch.h"
-#include "parts/database/database_columns.h"
-#include "parts/stage/bad_records.h"
 #include "protocol/packed_headers.h"
-#include "table/nul.h"
+#include "table/value/nul.h"
 
 #include <assert.h>
 #include <stdlib.h>

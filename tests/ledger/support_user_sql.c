@@ -1,7 +1,7 @@
 #include "support_ledger.h"
 #include "support_user_sql.h"
 
-#include "parts/stage/pipeline.h"
+#include "job/stage/pipeline.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

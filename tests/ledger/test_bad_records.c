@@ -3,8 +3,8 @@
 #include "support_ledger.h"
 
 #include "base/mem.h"
-#include "parts/stage/bad_records.h"
-#include "parts/stage/pipeline.h"
+#include "job/stage/bad_records.h"
+#include "job/stage/pipeline.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

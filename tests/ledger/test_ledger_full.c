@@ -4,8 +4,8 @@
 
 #include "base/log.h"
 #include "base/wait.h"
+#include "job/runtime/runtime.h"
 #include "ledger/ledger_internal.h"
-#include "runtime/runtime.h"
 
 #include <stdarg.h>
 #include <stddef.h>

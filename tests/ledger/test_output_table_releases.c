@@ -1,4 +1,4 @@
-/* A table keeps the results of the release that has filled it: each bit of table/table_form.h. */
+/* A table keeps the results of the release that has filled it: each bit of table_form.h. */
 #include "support_scene.h"
 
 #include <setjmp.h>

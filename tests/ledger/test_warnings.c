@@ -3,7 +3,7 @@
 #include "support_ledger.h"
 
 #include "base/mem.h"
-#include "parts/status/metrics.h"
+#include "job/status/metrics.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -39,7 +39,7 @@ def modules() -> dict[str, list[pathlib.Path]]:
 
 
 def python_of(file: pathlib.Path) -> list[str]:
-    found = [file, *modules()["conftest"], *TOP.glob("src/**/*.py")]
+    found = [file, *modules()["conftest"], *TOP.glob("tools/demos/*.py")]
     for each in found:
         found.extend(set(imports(each)) - set(found))
     return [str(each.relative_to(TOP)) for each in found]

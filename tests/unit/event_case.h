@@ -5,7 +5,7 @@
 #include "field_case.h"
 
 #include "base/mem.h"
-#include "change/change.h"
+#include "table/change/change.h"
 
 /* JSON has ' for ". */
 struct event_case {

@@ -1,5 +1,5 @@
 /* The lag in time of one partition. */
-#include "parts/status/age.h"
+#include "job/status/age.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,8 +1,8 @@
 /* Which statements change events ask for. */
 #include "event_case.h"
 
-#include "table/alter.h"
-#include "table/drift.h"
+#include "table/ddl/alter.h"
+#include "table/target/drift.h"
 
 #define V(type, more) FIELD("v", type, more)
 #define TIME(name)    NAMED("io.debezium.time." name, "")

@@ -1,5 +1,5 @@
 /* Credentials are taken from what services and programs answer, and a refusal keeps its reason. */
-#include "login/aws_answer.h"
+#include "kafka/login/aws_answer.h"
 
 #include "base/mem.h"
 

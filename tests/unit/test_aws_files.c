@@ -1,5 +1,5 @@
 /* The files of Amazon's tools are read as those tools read them. */
-#include "login/aws_files.h"
+#include "kafka/login/aws_files.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

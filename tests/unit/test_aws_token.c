@@ -1,7 +1,7 @@
 /* The tokens for Amazon MSK are those of Amazon's own signer. What stands here as its answer came
  * from aws-msk-iam-sasl-signer-python 1.0.2 and botocore 1.45.8, for made-up credentials and fixed
  * times. */
-#include "login/aws_token.h"
+#include "kafka/login/aws_token.h"
 
 #include "base/mem.h"
 

@@ -1,5 +1,5 @@
 /* What the log says of batches, on a clock of the test's. Lines go to stderr: a pipe here. */
-#include "parts/status/batch_log.h"
+#include "job/status/batch_log.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* When a column of PostgreSQL keeps less than its field has. */
-#include "table/cell.h"
+#include "table/value/cell.h"
 
 #include "support_stderr.h"
 

@@ -1,5 +1,5 @@
 /* How a record is read as a change. */
-#include "change/change.h"
+#include "table/change/change.h"
 
 #include "event_case.h"
 

@@ -1,8 +1,8 @@
 /* What a batch tells about a record: the other half of its change of a key, and its tombstone. */
-#include "change/change_order.h"
+#include "table/change/change_order.h"
 
-#include "change/repeats.h"
 #include "protocol/packed_headers.h"
+#include "table/change/repeats.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

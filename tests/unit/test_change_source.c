@@ -1,5 +1,5 @@
 /* How an event's `source` is read. */
-#include "change/change.h"
+#include "table/change/change.h"
 
 #include "event_case.h"
 

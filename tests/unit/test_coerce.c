@@ -1,5 +1,5 @@
 /* What a value without a type becomes for a column of PostgreSQL. */
-#include "table/coerce.h"
+#include "table/value/coerce.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

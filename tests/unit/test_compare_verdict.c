@@ -1,5 +1,5 @@
 /* What a row that has changed between the two looks tells, and what a table's verdict is. */
-#include "compare/verdict.h"
+#include "recover/compare/verdict.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

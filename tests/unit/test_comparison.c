@@ -1,6 +1,6 @@
 /* Which columns of a copy are compared with its source, by which key, and what `repair` refuses.
  * That the forms give equal texts takes two servers: test_recover_compare.py. */
-#include "compare/comparison.h"
+#include "recover/compare/comparison.h"
 
 #include "base/strbuf.h"
 #include "config/config.h"

@@ -1,9 +1,9 @@
 /* The names of the JDBC sinks' settings. tests/cli/connect.bats has whole translations. */
-#include "connect/connect.h"
+#include "config/connect/connect.h"
 
 #include "base/count.h"
 #include "config/config_table.h"
-#include "connect/connect_names.h"
+#include "config/connect/connect_names.h"
 
 #include <fnmatch.h>
 #include <setjmp.h>

@@ -1,7 +1,7 @@
 /* What change events tell of their source table, and the signs of drift. */
 #include "event_case.h"
 
-#include "table/drift.h"
+#include "table/target/drift.h"
 
 #define V_INT               FIELD("v", "int32", "")
 #define V_BIG               FIELD("v", "int64", "")

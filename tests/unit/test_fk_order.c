@@ -1,5 +1,5 @@
 /* In which order the rows of a parent and of its child go to PostgreSQL. */
-#include "table/fk_order.h"
+#include "table/target/fk_order.h"
 
 #include "draw.h"
 #include "base/strbuf.h"

@@ -1,5 +1,5 @@
 /* The gaps of a partition, against an array with a flag for each offset. */
-#include "core/gaps.h"
+#include "job/core/gaps.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

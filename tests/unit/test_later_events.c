@@ -1,5 +1,5 @@
 /* What becomes of a retried record, when its partition has one other event. */
-#include "table/later_events.h"
+#include "table/row/later_events.h"
 
 #include "support_stderr.h"
 

@@ -1,7 +1,7 @@
 /* What a value of a logical type becomes for each kind of column. In all texts here, ' stands for
  * ". */
-#include "change/change.h"
-#include "table/logical_type.h"
+#include "table/change/change.h"
+#include "table/value/logical_type.h"
 
 #include "base/count.h"
 

@@ -1,5 +1,5 @@
 /* What providers answer and programs print, read as a token. */
-#include "login/login_oauth.h"
+#include "kafka/login/login_oauth.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-#include "table/field_map.h"
+#include "table/row/field_map.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,10 +1,10 @@
 /* The statements that read a table of MySQL, and its values. That MySQL understands them takes a
  * server: test_recover_mysql.py. */
-#include "compare/mysql_table.h"
+#include "recover/compare/mysql_table.h"
 
 #include "base/count.h"
 #include "base/strbuf.h"
-#include "compare/relation.h"
+#include "recover/compare/relation.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,9 +1,9 @@
 /* How far a batch reads each input partition, and when what is known of their ends counts. */
 #include "config_case.h"
 
-#include "core/plan_ends.h"
-#include "parts/status/input_lag.h"
-#include "runtime/runtime.h"
+#include "job/core/plan_ends.h"
+#include "job/runtime/runtime.h"
+#include "job/status/input_lag.h"
 #include "support_batch.h"
 
 /* A planner that knows where the inputs end, and has planned nothing yet. */

@@ -3,9 +3,9 @@
 
 #include "config/config_renew.h"
 #include "config/config_table.h"
-#include "core/plan.h"
+#include "job/core/plan.h"
+#include "job/runtime/runtime.h"
 #include "ledger/ledger.h"
-#include "runtime/runtime.h"
 
 #define CAP          "rate.max.per.partition = 10\n"
 #define BACKPRESSURE "backpressure.enabled = true\n"

@@ -1,6 +1,6 @@
 /* The estimator, against tables of numbers (tests/conformance: the documented cases, and random
  * sequences answered by Spark itself), bit for bit; and what the tables don't show. */
-#include "parts/rates/estimate.h"
+#include "job/rates/estimate.h"
 
 #include "support_table.h"
 

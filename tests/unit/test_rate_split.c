@@ -1,7 +1,7 @@
 /* The split over partitions, against tables of numbers (tests/conformance: made by hand and by
  * Spark itself), and the rules that those tables don't show: the clamp to what is there, the limit
  * that is named, batch.max.records. */
-#include "core/rate.h"
+#include "job/rates/rate.h"
 
 #include "support_table.h"
 

@@ -1,5 +1,5 @@
 /* Which rows go to PostgreSQL together. */
-#include "table/rounds.h"
+#include "table/row/rounds.h"
 
 #include "draw.h"
 #include "base/strbuf.h"

@@ -1,5 +1,5 @@
 /* The words for how far a run with --until-end is. */
-#include "parts/status/run_progress.h"
+#include "job/status/run_progress.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

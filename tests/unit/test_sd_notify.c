@@ -1,5 +1,5 @@
 /* What the service manager is told, read from the other end of a real socket. */
-#include "parts/status/sd_notify.h"
+#include "job/status/sd_notify.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

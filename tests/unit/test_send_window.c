@@ -1,6 +1,6 @@
 /* The window of records on their way, over a line that is simulated: one request after the other,
  * each with all records that wait, and as long under way as its bytes need. */
-#include "core/send_window.h"
+#include "job/core/send_window.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

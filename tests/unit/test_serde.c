@@ -3,8 +3,8 @@
 #include "field_case.h"
 #include "support_stderr.h"
 
-#include "parts/serde/schema.h"
-#include "parts/serde/serde.h"
+#include "job/serde/schema.h"
+#include "job/serde/serde.h"
 
 #define BYTES(text) ((struct bytes){.at = (text), .size = sizeof(text) - 1})
 

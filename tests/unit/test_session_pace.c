@@ -1,5 +1,5 @@
 /* fetch.max.records records should take less than a session at the rate that is measured. */
-#include "parts/status/batch_log.h"
+#include "job/status/batch_log.h"
 
 #include <math.h>
 #include <setjmp.h>

@@ -1,5 +1,5 @@
 /* Which readings are slower than the others, and how long a reading was waited for. */
-#include "parts/slow_fetch/slow_fetch_rules.h"
+#include "job/guards/slow_fetch_rules.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

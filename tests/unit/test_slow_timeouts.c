@@ -1,6 +1,6 @@
 /* Readings that get nothing: what counts as waiting, when an attempt fails and when the batch does,
  * and what ends that. */
-#include "parts/slow_fetch/slow_fetch_rules.h"
+#include "job/guards/slow_fetch_rules.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,5 +1,5 @@
 /* A partition is read on by somebody else: is its log still the one that was read before? */
-#include "core/source_partition.h"
+#include "job/core/source_partition.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

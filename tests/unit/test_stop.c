@@ -1,6 +1,6 @@
 /* What SIGHUP means, with a terminal and without one, and what a second stop signal does. Each test
  * runs in a child process, which may have a terminal of its own. */
-#include "runtime/stop.h"
+#include "job/runtime/stop.h"
 
 #include <poll.h>
 #include <pty.h>

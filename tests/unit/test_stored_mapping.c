@@ -1,5 +1,5 @@
 /* The stored text of a mapping, and which other mapping may take its place. */
-#include "table/stored_mapping.h"
+#include "table/target/stored_mapping.h"
 
 #include "support_stderr.h"
 

@@ -6,7 +6,7 @@
 #include "base/err.h"
 #include "base/text.h"
 #include "config/config_flags.h"
-#include "parts/ledger_topic/ledger_topic.h"
+#include "job/failover/ledger_topic.h"
 #include "protocol/batch.h"
 
 #include <stdbool.h>
@@ -115,8 +115,8 @@ void command_line_parse(int argc, char **argv, const struct command_line_usage *
 MUST_CHECK bool command_line_configure(const struct command_line *line, struct config *config,
                                        struct err *err);
 
-/* The settings in FILE and the job's ledger, or NULL and FILE itself if that is a ledger. The caller
- * frees the settings and closes the view, also after an error. */
+/* The settings in FILE and the job's ledger, or NULL and FILE itself if that is a ledger. The
+ * caller frees the settings and closes the view, also after an error. */
 MUST_CHECK bool command_line_open(const struct command_line *line, struct config **config_out,
                                   struct ledger_view *view, struct err *err);
 

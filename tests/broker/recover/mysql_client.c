@@ -2,7 +2,7 @@
  *
  * Prints each row as "FIRST|SECOND", and each failed statement as "EXIT_CODE LIMIT: TEXT".
  * A failed log-in ends it with its exit code. */
-#include "mysql/mysql_client.h"
+#include "recover/compare/mysql_client.h"
 
 #include "base/mem.h"
 

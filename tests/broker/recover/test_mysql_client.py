@@ -1,4 +1,4 @@
-"""src/mysql against real servers, through mysql_client.c: the log-in, TLS, the session and its limits."""
+"""The client of MySQL against real servers, through mysql_client.c: the log-in, TLS, the session and its limits."""
 
 import pathlib
 import re

@@ -1,11 +1,11 @@
-"""The .sql files of src/postgres and src/compare run in psql, by the command in their comment."""
+"""The .sql files of src/postgres and tools/recover/compare run in psql, by the command in their comment."""
 
 import re
 import shlex
 import subprocess
 from pathlib import Path
 
-SRC = Path(__file__).resolve().parents[3] / "src"
+TOP = Path(__file__).resolve().parents[3]
 ORDERS = "CREATE TABLE orders (id int PRIMARY KEY, cents int DEFAULT 0)"
 
 
@@ -22,7 +22,7 @@ def test_each_file_runs_in_psql(database):
     database.run("CREATE TABLE oncesink_source AS SELECT 'shop' AS job, 'orders' AS copy")
     database.run("CREATE TABLE sales_4 (month text)")
     database.run("CREATE TABLE sales (month int) PARTITION BY LIST (month)")
-    paths = [*SRC.glob("postgres/*.sql"), *SRC.glob("compare/*.sql")]
+    paths = [*TOP.glob("src/postgres/*.sql"), *TOP.glob("tools/recover/compare/*.sql")]
     assert paths
     for path in paths:
         assert any(first_row(database, path)), path.name
@@ -32,6 +32,6 @@ def test_the_cheap_queries_agree_with_the_definition(database):
     """Otherwise the job would read each definition again and again."""
     database.run(f"""{ORDERS}; ALTER TABLE orders ADD parent int REFERENCES orders;
         CREATE TABLE base (); ALTER TABLE orders INHERIT base""")
-    *_, version, fingerprint = first_row(database, SRC / "postgres/table_definitions.sql")
-    assert version and [version] == first_row(database, SRC / "postgres/table_versions.sql")
-    assert fingerprint and [fingerprint] == first_row(database, SRC / "postgres/table_fingerprints.sql")
+    *_, version, fingerprint = first_row(database, TOP / "src/postgres/table_definitions.sql")
+    assert version and [version] == first_row(database, TOP / "src/postgres/table_versions.sql")
+    assert fingerprint and [fingerprint] == first_row(database, TOP / "src/postgres/table_fingerprints.sql")

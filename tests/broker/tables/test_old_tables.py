@@ -1,4 +1,4 @@
-"""Tables of PostgreSQL that release 0.3 has filled keep their form (table/table_form.h), also when the ledger is lost."""
+"""Tables of PostgreSQL that release 0.3 has filled keep their form (table/def/table_form.h), also when the ledger is lost."""
 
 import contextlib
 import pathlib

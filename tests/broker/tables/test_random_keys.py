@@ -1,4 +1,4 @@
-"""A backlog of random keys goes into a table of the ledger in large batches (parts/stage/stage_memory.c)."""
+"""A backlog of random keys goes into a table of the ledger in large batches (job/stage/stage_memory.c)."""
 
 import contextlib
 import hashlib

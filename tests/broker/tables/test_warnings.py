@@ -1,4 +1,4 @@
-"""A real job says each warning of src/table/warning.c. If rows may be wrong, it reaches the metric, `status` and the page.
+"""A real job says each warning of src/table/def/warning.c. If rows may be wrong, it reaches the metric, `status` and the page.
 
 A Job is one set of settings. Each of its causes has a topic and a table, named after the warning; "@" stands for that name.
 A cause comes twice, in two batches of one process. A new warning needs a Cause in a job whose settings suit it.
@@ -26,7 +26,7 @@ from shared_sql import POD
 from sql_case import encoded
 
 ROWS = {found[1]: found.groups()[1:] for found in re.finditer(
-    r'\[WARN_(\w+)\]\s*=\s*\{\s*"([^"]+)",\s*WARNING_(\w+)_METRIC,\s*WARNING_(\w+)\s*\}', (TOP / "src/table/warning.c").read_text())}
+    r'\[WARN_(\w+)\]\s*=\s*\{\s*"([^"]+)",\s*WARNING_(\w+)_METRIC,\s*WARNING_(\w+)\s*\}', (TOP / "src/table/def/warning.c").read_text())}
 
 BYTES_A = {"type": "struct", "fields": [{"field": "a", "type": "bytes"}]}
 
@@ -383,7 +383,7 @@ class Run:
 
 
 def test_each_warning_has_a_cause():
-    assert list(ROWS) == re.findall(r"^\s+WARN_(\w+),", (TOP / "src/table/warning.h").read_text(), re.M)
+    assert list(ROWS) == re.findall(r"^\s+WARN_(\w+),", (TOP / "src/table/def/warning.h").read_text(), re.M)
     assert set(ROWS) - set(ELSEWHERE) == {warning for job in JOBS.values() for warning in job.causes}
     for file, test in ELSEWHERE.values():
         assert f"cmocka_unit_test({test})" in (TOP / "tests" / file).read_text()

@@ -13,7 +13,7 @@ TABLES = {"output.table": "t", "output.table.key": "key", "output.create.tables"
 def functions_in_sql(case):
     ran = functions_of_a_batch(
         case.service, lambda first: case.feed(*(({"id": n}, {"id": n, "v": "a"}) for n in range(first, first + 50))), 50)
-    assert ("output_table/output_table.c", "output_table_run") in ran
+    assert ("job/tables/output_table.c", "output_table_run") in ran
     return {at: callers for at, callers in ran.items() if at[0].startswith("sql/")}
 
 
@@ -25,4 +25,4 @@ def test_a_batch_into_postgres_runs_nothing_of_sql(new_case, database, settings)
 
 
 def test_a_batch_into_the_ledger_does(new_case):
-    assert ("sql/sqlite_table_write.c", "sqlite_table_write") in functions_in_sql(new_case({"in": 1}, **TABLES))
+    assert ("sql/tables/sqlite_table_write.c", "sqlite_table_write") in functions_in_sql(new_case({"in": 1}, **TABLES))

@@ -1,0 +1,325 @@
+/* The group's mark at start.
+ *
+ * This reading is early: a stale ledger must not fence the live owner (T5, two readings of the
+ * mark), so what is pending in a transaction isn't waited for. In transactional mode resume.c reads
+ * once more, after its producer has fenced all others, and that reading decides.
+ *
+ * The offsets of every input partition are read; of the marks among them one counts: another
+ * ledger's before ours, then the highest batch. What is concluded is verdict_on_mark's. A mark that
+ * is behind or gone is no reason to stop in idempotent mode: SQLite is the authority, and the mark
+ * is written again. */
+#include "job/core/ownership.h"
+
+#include "base/advice.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "job/core/keeper.h"
+#include "job/database/database.h"
+#include "job/sharing/members.h"
+#include "job/stage/stage.h"
+#include "kafka/group_members.h"
+#include "kafka/start_group.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { GROUP_WAIT_MS = 1000 };
+
+static void mark_sum_up(const struct recovery *recovery, const struct group_offset *items,
+                        size_t count, struct mark_found *found_out)
+{
+    *found_out = (struct mark_found){.all_ours = true};
+    for (size_t i = 0; i < count; i++) {
+        bool other =
+            items[i].ours && strcmp(items[i].text.uuid, recovery->runtime->identity->uuid) != 0;
+        bool other_before = found_out->any_ours &&
+                            strcmp(found_out->text.uuid, recovery->runtime->identity->uuid) != 0;
+
+        if (items[i].offset < 0) {
+            continue;
+        }
+        found_out->present = true;
+        if (!items[i].ours) {
+            found_out->all_ours = false;
+            continue;
+        }
+        /* Another ledger's mark counts before ours. Among equals, the highest batch does. */
+        if (!found_out->any_ours || (other && !other_before) ||
+            (other == other_before && items[i].text.batch > found_out->text.batch)) {
+            found_out->text = items[i].text;
+        }
+        found_out->any_ours = true;
+    }
+}
+
+bool ownership_has_tables(const struct config *config)
+{
+    return config_kind(config)->keeps_state && config->database == NULL &&
+           !pipeline_needs_only_marks(config);
+}
+
+struct advice ownership_command(bool has_tables)
+{
+    return advice_command(has_tables ? "restart-from-beginning" : "rebuild");
+}
+
+struct advice ownership_use_that(const struct config *config, bool has_tables)
+{
+    struct advice advice = advice_wrong_folder(config->ledger_path);
+    const size_t used = strlen(advice.text);
+
+    snprintf(advice.text + used, ADVICE_SIZE - used,
+             "use that ledger (another job.name is for another job, which copies everything from "
+             "its beginning); if it is lost, %s",
+             has_tables ? "replace this one with a backup of it and reconcile that; "
+                          "without one, start over, with empty tables:"
+                        : "recreate it:");
+    return advice;
+}
+
+/* Whoever types the same line gets the same group. Each has the rows in a file of their own, so a
+ * second group duplicates nothing. Neither does a new ledger that starts over. */
+static bool refuse_same_line(const struct runtime *runtime, struct err *err)
+{
+    const char *group = runtime->config->group_id;
+    const bool is_new = runtime->identity->batch == 0;
+    char *setting = mem_print("group.id=%s-%.6s", group, runtime->identity->uuid);
+    char *word = text_shell_word(setting);
+
+    err_set(err, ERR_DECISION, 0,
+            "group '%s' carries the mark of another ledger than this %s. If the same line runs "
+            "elsewhere, add -X %s to yours from now on%s%s",
+            group, runtime->config->ledger_path, word,
+            is_new ? ". If the file was deleted, run this, and then your line again: " : "",
+            is_new ? advice_command("restart-from-beginning --yes").text : "");
+    free(word);
+    free(setting);
+    return false;
+}
+
+bool ownership_refuse(const struct recovery *recovery, enum mark_verdict verdict,
+                      const struct mark_text *mark, struct err *err)
+{
+    const struct config *config = recovery->runtime->config;
+    const char *group = config->group_id;
+    const bool has_tables = ownership_has_tables(config);
+
+    if (verdict == MARK_OTHER_LEDGER && mark->hold != MARK_ALONE) {
+        return err_set(err, ERR_DECISION, 0,
+                       "several processes share this job (group '%s' carries the mark of ledger "
+                       "%s): set group.share = true here, too. How one goes on alone: "
+                       "oncesink-sharing(7)",
+                       group, mark->uuid);
+    }
+    if (verdict == MARK_OTHER_LEDGER && config->flags != NULL && has_tables) {
+        return refuse_same_line(recovery->runtime, err);
+    }
+    if (verdict == MARK_OTHER_LEDGER) {
+        return err_set(err, ERR_DECISION, 0,
+                       "group '%s' carries the mark of another ledger (%s, batch %" PRId64
+                       "; ours is %s%s): %s %s",
+                       group, mark->uuid, mark->batch, recovery->runtime->identity->uuid,
+                       recovery->runtime->identity->settled == 0 ? ", which is new" : "",
+                       ownership_use_that(config, has_tables).text,
+                       ownership_command(has_tables).text);
+    }
+    if (verdict == MARK_AHEAD) {
+        return err_set(err, ERR_DECISION, 0,
+                       "the ledger is stale: it has settled batch %" PRId64
+                       ", but group '%s' carries its mark of batch %" PRId64
+                       " (an older copy, a restored backup, or a lost tail): start with the newest "
+                       "ledger, or bring this one up to date: %s",
+                       recovery->runtime->identity->settled, group, mark->batch,
+                       advice_command("reconcile").text);
+    }
+    return err_set(err, ERR_DECISION, 0,
+                   "a copy of this ledger has run: group '%s' carries the mark of batch %" PRId64
+                   " written by start %s, which this ledger doesn't know: keep one of the two, and "
+                   "let it learn of the other: %s",
+                   group, mark->batch, mark->incarnation, advice_command("reconcile").text);
+}
+
+bool ownership_note_foreign(struct recovery *recovery, struct err *err)
+{
+    log_warning("the offsets of group '%s' were set by someone else; the ledger wins, and they are "
+                "written again with the next mark",
+                recovery->runtime->config->group_id);
+    return runtime_event(recovery->runtime, EVENT_MARK, 0, err,
+                         "the offsets of group '%s' were set by someone else",
+                         recovery->runtime->config->group_id);
+}
+
+struct told {
+    bool was_member;   /* this ledger's last process shared the job: its marks are there, */
+    bool strangers;    /* … and other ledgers' that have delivered something */
+    bool transactions; /* some marks were written by transactions, */
+    bool others;       /* … and some weren't, or are of another ledger */
+    bool missing;      /* some partitions have none */
+};
+
+static struct told look_at_marks(const struct recovery *recovery, const struct group_offset *items,
+                                 size_t count)
+{
+    struct told told = {0};
+
+    for (size_t i = 0; i < count; i++) {
+        const struct mark_text *text = &items[i].text;
+        bool ours = items[i].ours && strcmp(text->uuid, recovery->runtime->identity->uuid) == 0;
+
+        told.missing |= items[i].offset < 0 || !items[i].ours;
+        if (items[i].offset >= 0) {
+            told.was_member |= ours && text->hold != MARK_ALONE;
+            told.strangers |= items[i].ours && !ours && text->batch != MARK_BATCH_NONE;
+            told.transactions |= items[i].ours && text->delivery == DELIVERY_TRANSACTIONAL;
+            told.others |= !ours || text->delivery != DELIVERY_TRANSACTIONAL;
+        }
+    }
+    return told;
+}
+
+static bool mark_judge(struct recovery *recovery, const struct group_offset *items, size_t count,
+                       struct err *err)
+{
+    struct verdict_self self = runtime_self(recovery->runtime);
+    struct told told = look_at_marks(recovery, items, count);
+    struct mark_found found;
+    enum mark_verdict verdict;
+
+    mark_sum_up(recovery, items, count, &found);
+    if (found.any_ours &&
+        !runtime_knows_mark(recovery->runtime, &found.text, &found.incarnation_known, err)) {
+        return false;
+    }
+    verdict = verdict_on_mark(&self, &found);
+    recovery->delivery->mark->is_first = told.transactions || told.missing;
+    recovery->delivery->mark->must_be_first = told.transactions;
+    recovery->lacks_marks = !found.any_ours;
+    recovery->is_told = verdict == MARK_FINE && !told.others;
+    switch (verdict) {
+    case MARK_FINE:
+    case MARK_BEHIND:
+        return true;
+    case MARK_FOREIGN_TEXT:
+        if (recovery->topics->inputs.count == 0 &&
+            !start_group_check_foreign(recovery->runtime->config, err)) {
+            return false;
+        }
+        if (!recovery->topics->keeper->reads_outputs) {
+            return true; /* judged once more when nothing is pending: there it stops the job */
+        }
+        return ownership_note_foreign(recovery, err);
+    case MARK_OTHER_LEDGER:
+        if (found.text.hold != MARK_ALONE && !members_take_batch(recovery, err)) {
+            return false;
+        }
+        return ownership_refuse(recovery, verdict, &found.text, err);
+    case MARK_AHEAD:
+    case MARK_COPY:
+        return ownership_refuse(recovery, verdict, &found.text, err);
+    }
+    return false;
+}
+
+static bool was_member(const struct recovery *recovery, const struct group_offset *items,
+                       size_t count)
+{
+    struct told told = look_at_marks(recovery, items, count);
+
+    return told.was_member && !told.strangers && recovery->active->phase == PHASE_IDLE;
+}
+
+/* The ledger is new, and the job fills only its tables. So neither a mark, an output nor a database
+ * would tell of a lost one. */
+static bool is_told_only_by_group(const struct recovery *recovery)
+{
+    return recovery->runtime->identity->created && recovery->lacks_marks &&
+           recovery->pipeline != NULL && recovery->database == NULL &&
+           !pipeline_sends(recovery->pipeline);
+}
+
+/* Kafka deletes a topic's offsets with the topic, and an empty group some minutes later. */
+static bool group_has_lost_offsets(const struct runtime *runtime)
+{
+    const struct patience patience = {.timeout_ms = GROUP_WAIT_MS};
+    enum group_use use = GROUP_USE_UNKNOWN;
+    struct err ignored;
+
+    return group_members_ask_use(runtime->admin[SIDE_INPUTS], runtime->config->group_id, false,
+                                 &patience, &use, &ignored) &&
+           use == GROUP_USE_EMPTY;
+}
+
+static void warn_of_new_ledger(const struct runtime *runtime, const char *hint, bool may_duplicate)
+{
+    const struct strlist *inputs = &runtime->config->input_topics;
+
+    log_warning("the ledger is new, and %s: nothing tells whether the job has run before. If so, "
+                "%s. If '%s' was recreated since, the old topic's records are missing. If "
+                "retention has deleted unread input, these records are lost, too",
+                hint,
+                may_duplicate ? "all that it reads again is duplicated" : "its tables are lost",
+                inputs->count > 0 ? inputs->items[0] : "an input");
+}
+
+bool ownership_tell_unproved(struct recovery *recovery, struct err *err)
+{
+    const struct runtime *runtime = recovery->runtime;
+    const struct outputs *outputs = &recovery->topics->outputs;
+    bool has_records = false;
+    bool is_anew = false;
+
+    if (!recovery->lacks_marks) {
+        return true;
+    }
+    recovery->lacks_marks = false;
+    for (size_t i = 0; i < outputs->count; i++) {
+        has_records |= outputs->items[i].next > 0;
+    }
+    if (runtime->identity->batch > 0) {
+        if (has_records && runtime->config->provenance == PROVENANCE_NONE) {
+            log_warning("without marks and headers, nothing tells whether this is the newest "
+                        "ledger. If it is a backup, all that was delivered since is duplicated");
+        }
+        return true;
+    }
+    if (!ledger_has_begun_anew(runtime->ledger, &is_anew, err)) {
+        return false;
+    }
+    if (!is_anew && has_records && runtime->config->provenance != PROVENANCE_HEADERS) {
+        warn_of_new_ledger(runtime, "the outputs have records without headers", true);
+    } else if (!is_anew && recovery->has_empty_group) {
+        warn_of_new_ledger(runtime, "its group is there without offsets", false);
+    } else if (!is_anew) {
+        log_info(OWNERSHIP_NEW_JOB);
+    }
+    return true;
+}
+
+bool ownership_check(struct recovery *recovery, struct err *err)
+{
+    struct group_offset *items = NULL;
+    size_t count = 0;
+    bool ok;
+
+    for (size_t i = 0; i < recovery->runtime->config->input_topics.count; i++) {
+        const char *topic = recovery->runtime->config->input_topics.items[i];
+        const struct topic_info *info =
+            topic_sides_find(&recovery->topics->metadata, SIDE_INPUTS, topic);
+
+        for (int32_t p = 0; info != NULL && p < info->partitions; p++) {
+            items = mem_grow(items, count + 1, sizeof(*items));
+            items[count++] = (struct group_offset){.topic = topic, .partition = p, .offset = -1};
+        }
+    }
+    ok = runtime_read_marks(recovery->runtime, OFFSETS_AS_THEY_ARE, items, count, err);
+    recovery->was_member = ok && was_member(recovery, items, count);
+    ok = ok && (!recovery->was_member || members_follow_group(recovery, items, count, err)) &&
+         mark_judge(recovery, items, count, err);
+    if (ok && is_told_only_by_group(recovery) && !look_at_marks(recovery, items, count).others) {
+        recovery->has_empty_group = group_has_lost_offsets(recovery->runtime);
+    }
+    free(items);
+    return ok && database_check_group(recovery->runtime, err);
+}

@@ -1,0 +1,32 @@
+/* The group's mark at start: read and judged (O2, the mark; O4, the missing mark). Main thread. */
+#ifndef OWNERSHIP_H
+#define OWNERSHIP_H
+
+#include "base/advice.h"
+#include "job/core/recovery.h"
+
+/* ERR_DECISION: another ledger, a stale one, a copy. recovery->topics knows the inputs. */
+MUST_CHECK bool ownership_check(struct recovery *recovery, struct err *err);
+
+/* After the look at the outputs. Without a mark, some jobs can't tell a lost or restored ledger
+ * from the right one (O4, the missing mark). The log then says so, once. */
+MUST_CHECK bool ownership_tell_unproved(struct recovery *recovery, struct err *err);
+
+#define OWNERSHIP_NEW_JOB "nothing shows an earlier run of this job: it begins as a new one"
+
+/* The job's tables are in its ledger, and are lost with it. */
+bool ownership_has_tables(const struct config *config);
+
+/* The advice when the job's true ledger is another one. It ends with a command, to which the caller
+ * appends ownership_command. */
+struct advice ownership_use_that(const struct config *config, bool has_tables);
+struct advice ownership_command(bool has_tables);
+
+/* ERR_DECISION in words, for OTHER_LEDGER, AHEAD and COPY. Returns false. */
+bool ownership_refuse(const struct recovery *recovery, enum mark_verdict verdict,
+                      const struct mark_text *mark, struct err *err);
+
+/* Offsets that no mark accompanies will be written again: a warning and an event. */
+MUST_CHECK bool ownership_note_foreign(struct recovery *recovery, struct err *err);
+
+#endif

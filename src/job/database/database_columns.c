@@ -1,0 +1,194 @@
+#include "job/database/database_columns.h"
+
+#include "base/log.h"
+#include "table/def/warning.h"
+#include "table/target/target.h"
+
+/* ---- the tables as they are ---- */
+
+/* PostgreSQL refuses a write that a policy forbids, but a delete just finds no row. */
+static void columns_warn_of_policies(struct table_def *def, bool marks)
+{
+    bool is_soft = marks || def->parts[FROM_DELETED] != NULL;
+
+    /* A delete must see its row. A soft delete is an update. */
+    if (def->postgres.limited != NULL &&
+        strpbrk(def->postgres.limited, is_soft ? "rw" : "rd") != NULL) {
+        warning_say(WARN_ROW_SECURITY, def->subject,
+                    "%s has row security, and its policies don't let the job's role see and %s "
+                    "every row. A delete of such a row does nothing, without an error. If records "
+                    "may delete any row, give the role policies with USING (true)",
+                    def->name, is_soft ? "update" : "delete");
+    }
+}
+
+/* After postgres_tables_read. */
+static bool columns_define_target(const struct database_columns *columns, struct target *target,
+                                  struct err *err)
+{
+    const struct table_settings *settings =
+        &output_table_targets(columns->pipeline->table)->config->table;
+    struct table_def *def = postgres_tables_peek(columns->tables, target->name);
+
+    if (def != NULL && (settings->key == TABLE_KEY_KEY || row_usual_key(def, settings) != NULL)) {
+        columns_warn_of_policies(def, settings->deletes == TABLE_DELETES_MARK);
+    }
+    if (def != NULL && target->def != NULL && target->def->postgres.id != 0 &&
+        def->postgres.id != target->def->postgres.id) {
+        log_notice("the table %s was restored or recreated: the job goes on with it", def->name);
+    }
+    if (def != NULL && target->def != NULL && !target->needs_ddl &&
+        table_def_differs(def, target->def)) {
+        log_notice("the columns of the table %s have changed: the job goes on with them",
+                   def->name);
+    }
+    if (def == NULL && target->def != NULL && settings->create_tables) {
+        warning_say(WARN_TABLE_GONE, 0,
+                    "the table %s is gone. Its next record creates it again, without the rows that "
+                    "it had",
+                    target->name);
+    }
+    if (!output_table_define(columns->pipeline->table, target, def == NULL ? NULL : def->text,
+                             err)) {
+        return false;
+    }
+    if (columns->is_shared && target->def != NULL && target->def->form != 0) {
+        return err_set(
+            err, ERR_SETTINGS, 0,
+            "group.share = true can't go with the table %s: it keeps an older form, which only "
+            "this ledger knows. Other processes might write its keys in another form. Fill a new "
+            "table, or run one process; see oncesink-tables(7), Forms",
+            target->def->name);
+    }
+    return target_check(output_table_targets(columns->pipeline->table), target, err);
+}
+
+static bool columns_load_list(const struct database_columns *columns, struct target *const *list,
+                              size_t count, struct err *err)
+{
+    const char **names = mem_array(count, sizeof(*names));
+    const char **jsons = mem_array(count, sizeof(*jsons));
+    bool ok;
+
+    for (size_t i = 0; i < count; i++) {
+        names[i] = list[i]->name;
+    }
+    ok = postgres_tables_read(columns->tables, columns->postgres, names, count, err);
+    for (size_t i = 0; ok && i < count; i++) {
+        const struct table_def *def = postgres_tables_peek(columns->tables, names[i]);
+
+        jsons[i] = def == NULL ? NULL : def->text;
+    }
+    ok = ok && output_table_store_defs(columns->pipeline->table, list, jsons, count,
+                                       columns->wall_ms, err);
+    for (size_t i = 0; ok && i < count; i++) {
+        ok = columns_define_target(columns, list[i], err);
+    }
+    free((void *)names);
+    free((void *)jsons);
+    return ok;
+}
+
+bool database_columns_load_target(const struct database_columns *columns, struct target *target,
+                                  struct err *err)
+{
+    return columns_load_list(columns, &target, 1, err);
+}
+
+static bool columns_load_targets(const struct database_columns *columns, const struct batch *batch,
+                                 struct err *err)
+{
+    struct targets *targets = output_table_targets(columns->pipeline->table);
+    struct target **list;
+    size_t count = 0;
+    bool ok;
+
+    for (size_t i = 0; batch != NULL && i < batch->definition.input_count; i++) {
+        (void)targets_find(targets, batch->definition.inputs[i].topic);
+    }
+    if (batch == NULL || batch->range_count == 0) {
+        return columns_load_list(columns, targets->items, targets->count, err);
+    }
+    list = mem_array(batch->range_count, sizeof(void *));
+    for (size_t i = 0; i < batch->range_count; i++) {
+        uint32_t input = batch->ranges[i].input;
+
+        if (i == 0 || input != batch->ranges[i - 1].input) {
+            list[count++] = targets_find(targets, batch->definition.inputs[input].topic);
+        }
+    }
+    ok = columns_load_list(columns, list, count, err);
+    free((void *)list);
+    return ok;
+}
+
+bool database_columns_load(const struct database_columns *columns, const struct batch *batch,
+                           struct err *err)
+{
+    const struct rows *shape = pipeline_shape(columns->pipeline);
+    const char **names = mem_array(shape->table_count, sizeof(*names));
+    bool ok = output_table_targets(columns->pipeline->table) == NULL ||
+              columns_load_targets(columns, batch, err);
+
+    for (size_t i = 0; i < shape->table_count; i++) {
+        names[i] = shape->tables[i].name;
+    }
+    ok = ok &&
+         postgres_tables_read(columns->tables, columns->postgres, names, shape->table_count, err);
+    for (size_t i = 0; ok && i < shape->table_count; i++) {
+        struct table_def *def = postgres_tables_peek(columns->tables, names[i]);
+
+        ok = def != NULL ? postgres_table_check(def, &shape->tables[i], err)
+                         : postgres_table_refuse_missing(columns->postgres, names[i], err);
+        if (ok && def != NULL && rows_have_op_column(&shape->tables[i])) {
+            columns_warn_of_policies(def, false);
+        }
+    }
+    free((void *)names);
+    return ok;
+}
+
+/* ---- foreign keys between the job's tables ---- */
+
+bool database_columns_find_foreign_keys(const struct database_columns *columns,
+                                        void (*warn)(void *arg, const char *text), void *arg,
+                                        struct err *err)
+{
+    const struct targets *targets = output_table_targets(columns->pipeline->table);
+    const struct rows *shape = pipeline_shape(columns->pipeline);
+    size_t count = targets != NULL ? targets->count : shape->table_count;
+    const char **names = mem_array(count, sizeof(*names));
+    struct table_def **defs = mem_array(count, sizeof(struct table_def *));
+    bool are_checked;
+    bool ok;
+
+    for (size_t i = 0; i < count; i++) {
+        names[i] = targets != NULL ? targets->items[i]->name : shape->tables[i].name;
+    }
+    ok = postgres_tables_read(columns->tables, columns->postgres, names, count, err) &&
+         postgres_run(columns->postgres,
+                      mem_text("SELECT current_setting('session_replication_role') <> 'replica'"),
+                      err);
+    are_checked = ok && postgres_is_true(columns->postgres, 0, 0);
+    for (size_t i = 0; are_checked && i < count; i++) {
+        defs[i] = postgres_tables_peek(columns->tables, names[i]);
+    }
+    for (size_t i = 0; are_checked && i < count * count; i++) {
+        const struct table_def *child = defs[i / count];
+        const struct table_def *parent = defs[i % count];
+
+        if (child != NULL && parent != NULL && table_def_refers_to(child, parent)) {
+            char *text = mem_print(
+                "the table %s has a foreign key to %s, and several processes fill them. A row is "
+                "refused if another process hasn't written its parent yet. See "
+                "oncesink-sharing(7), What needs one order",
+                child->name, parent->name);
+
+            warn(arg, text);
+            free(text);
+        }
+    }
+    free((void *)names);
+    free((void *)defs);
+    return ok;
+}

@@ -1,0 +1,249 @@
+/* Creates and alters the tables of output.table. */
+#include "job/database/database_columns.h"
+
+#include "base/log.h"
+#include "postgres/postgres_job.h"
+#include "table/def/warning.h"
+#include "table/target/near_miss.h"
+
+#include <assert.h>
+
+/* ---- missing tables and columns ---- */
+
+#define EXTENSION_TYPE_SQL                                                                         \
+    "SELECT format_type(t.oid, NULL) FROM pg_extension JOIN pg_type t ON typnamespace = "          \
+    "extnamespace WHERE extname IN ('postgis', 'vector') AND typname = '%s' AND "                  \
+    "has_schema_privilege(extnamespace, 'USAGE') AND has_type_privilege(t.oid, 'USAGE')"
+
+bool database_columns_find_types(struct postgres *postgres, struct ddl *ddl, struct err *err)
+{
+    for (size_t i = 0; i < ddl->count; i++) {
+        struct ddl_column *column = &ddl->columns[i];
+
+        if (column->extension_type == NULL || column->type != NULL) {
+            continue;
+        }
+        if (!postgres_run(postgres, mem_print(EXTENSION_TYPE_SQL, column->extension_type), err)) {
+            return false;
+        }
+        if (postgres_row_count(postgres) > 0) {
+            column->type = mem_text(postgres_text(postgres, 0, 0));
+        }
+    }
+    return true;
+}
+
+bool database_columns_refuse(const struct targets *targets, const struct target *target,
+                             struct err *err)
+{
+    char *statement = ddl_has_columns(&target->ddl) ? target_statement(targets, target) : NULL;
+
+    err_set(err, ERR_SETTINGS, 0,
+            "the database has no table %s: create it, set output.create.tables = true, or fix its "
+            "name%s%s",
+            target->name,
+            statement == NULL ? "" : ". The records ask for: ", statement == NULL ? "" : statement);
+    /* A statement that is cut off is of no use: log it whole instead. */
+    if (statement != NULL && strlen(err->text) + 1 >= sizeof(err->text)) {
+        log_notice("the records of the missing table ask for: %s", statement);
+        *strstr(err->text, ". The records") = '\0';
+    }
+    free(statement);
+    return false;
+}
+
+/* CREATE SCHEMA needs its permission even if the schema is there. */
+bool database_columns_run(struct postgres *postgres, const struct target *target,
+                          const char *statement, struct err *err)
+{
+    char *schema = target->def == NULL ? target->schema : NULL;
+    bool ok = postgres_run(postgres, mem_text(POSTGRES_CREATE_LOCK), err);
+
+    if (ok && schema != NULL) {
+        char *name = postgres_quote_text(schema);
+
+        ok = postgres_run(postgres, mem_print("SELECT to_regnamespace(%s) IS NULL", name), err) &&
+             (!postgres_is_true(postgres, 0, 0) ||
+              postgres_run(postgres, mem_print("CREATE SCHEMA %s", schema), err));
+        free(name);
+    }
+    return ok && postgres_run(postgres, mem_text(statement), err);
+}
+
+/* Begins the transaction. *is_done_out: somebody has changed the table since this process read
+ * its definition, so the records must be compared with it again. Then the transaction has ended. */
+static bool columns_begin_creating(const struct database_columns *columns,
+                                   const struct target *target, bool *is_done_out, struct err *err)
+{
+    struct postgres *postgres = columns->postgres;
+    struct table_def *def;
+
+    *is_done_out = false;
+    if (!columns->is_shared && target_needs_creating(target)) {
+        return postgres_run(postgres, mem_text(POSTGRES_BEGIN), err);
+    }
+    postgres_tables_invalidate(columns->tables);
+    if (!postgres_run(postgres, mem_text(POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS POSTGRES_CREATE_LOCK),
+                      err) ||
+        !postgres_tables_find(columns->tables, postgres, target->name, &def, err)) {
+        return false;
+    }
+    if (def == NULL || target->def == NULL) {
+        *is_done_out = def != target->def;
+    } else {
+        *is_done_out = strcmp(def->text, target->def->text) != 0;
+    }
+    return !*is_done_out || postgres_run(postgres, mem_text("COMMIT"), err);
+}
+
+static bool columns_warn_of_near_tables(struct postgres *postgres, const struct target *target,
+                                        struct err *err)
+{
+    bool ok =
+        postgres_run(postgres,
+                     mem_print("SELECT a.relname, b.relname FROM pg_class a JOIN pg_class b USING "
+                               "(relnamespace) WHERE a.oid = %lld AND b.relkind IN ('r', 'p')",
+                               (long long)target->def->postgres.id),
+                     err);
+
+    for (int row = 0; ok && row < postgres_row_count(postgres); row++) {
+        near_miss_warn_of_table(target, postgres_text(postgres, row, 0),
+                                postgres_text(postgres, row, 1));
+    }
+    return ok;
+}
+
+static bool columns_create_for(const struct database_columns *columns, struct target *target,
+                               struct err *err)
+{
+    const struct targets *targets = output_table_targets(columns->pipeline->table);
+    const bool is_new = target->def == NULL;
+    const char *setting = is_new ? "output.create.tables" : "output.create.columns";
+    char *statement;
+    bool is_done;
+    bool ok;
+
+    if (!database_columns_find_types(columns->postgres, &target->ddl, err)) {
+        return false;
+    }
+    if (target->def == NULL && !targets->config->table.create_tables) {
+        return database_columns_refuse(targets, target, err);
+    }
+    if ((is_new &&
+         !output_table_has_upsert(columns->pipeline->table, target, &target->has_upsert, err)) ||
+        !columns_begin_creating(columns, target, &is_done, err)) {
+        return false;
+    }
+    if (is_done) {
+        return database_columns_load_target(columns, target, err);
+    }
+    statement = target_statement(targets, target);
+    ok = database_columns_run(columns->postgres, target, statement, err) &&
+         postgres_run(columns->postgres, mem_text("COMMIT"), err);
+    if (ok) {
+        log_notice("%s: %s", setting, statement);
+        target_warn_of_new_columns(target, &DIALECT_POSTGRES);
+        if (is_new && target->has_upsert) {
+            warning_say(
+                WARN_LATE_TABLE, 0,
+                "the table %s is new and empty; the records that the job has already read won't "
+                "come into it. If some belong there, fill a new table with another job.name",
+                target->name);
+        }
+    } else if (err->kind == ERR_DECISION || err->kind == ERR_CONTENT) {
+        const struct err why = *err;
+
+        err_set(err, ERR_DECISION, 0, "%s: %s. Create it yourself, or let somebody who may: %s",
+                setting, why.text, statement);
+    }
+    free(statement);
+    postgres_tables_invalidate(columns->tables);
+    return ok && database_columns_load_target(columns, target, err) &&
+           target_check_created(target, err) &&
+           (!is_new || columns_warn_of_near_tables(columns->postgres, target, err));
+}
+
+bool database_columns_create(const struct database_columns *columns, struct err *err)
+{
+    const struct targets *targets = output_table_targets(columns->pipeline->table);
+
+    assert(targets != NULL);
+    for (size_t i = 0; i < targets->count; i++) {
+        struct target *target = targets->items[i];
+
+        if (target->needs_ddl && target_needs_creating(target) &&
+            !columns_create_for(columns, target, err)) {
+            return false;
+        }
+    }
+    return database_columns_alter(columns, err);
+}
+
+/* ---- columns that are too narrow ---- */
+
+/* A rewrite takes as long as it takes. A date becomes its midnight in UTC. */
+#define ALTER_SETTINGS "SET LOCAL statement_timeout = 0; SET LOCAL TimeZone = 'UTC'"
+
+static bool columns_run_alteration(struct postgres *postgres, struct target *target,
+                                   const struct alteration *item, struct err *err)
+{
+    if (postgres_run(postgres, mem_print("SAVEPOINT wider; %s", item->statement), err)) {
+        return true;
+    }
+    if ((err->kind != ERR_DECISION && err->kind != ERR_CONTENT) ||
+        postgres_may_be_transient(postgres)) {
+        return err_wrap(err, "output.alter.columns: %s", item->statement);
+    }
+    alter_give_up(&target->alter, target->def, item, err->text);
+    return postgres_run(postgres, mem_text("ROLLBACK TO wider"), err);
+}
+
+/* The transaction has no rows, so these can use a new label of an enum afterwards. */
+static bool columns_alter_for(const struct database_columns *columns, struct target *target,
+                              struct err *err)
+{
+    struct postgres *postgres = columns->postgres;
+    struct alter *alter = &target->alter;
+    bool is_done;
+    bool ok;
+
+    ddl_deinit(&target->ddl);
+    target->needs_ddl = true;
+    ok = columns_begin_creating(columns, target, &is_done, err);
+    if (ok && !is_done) {
+        ok = postgres_run(postgres, mem_text(ALTER_SETTINGS), err);
+        for (size_t i = 0; ok && i < alter->count; i++) {
+            ok = !alter_should_run(alter, &alter->items[i]) ||
+                 columns_run_alteration(postgres, target, &alter->items[i], err);
+        }
+        ok = ok && postgres_run(postgres, mem_text("COMMIT"), err);
+        for (size_t i = 0; ok && i < alter->count; i++) {
+            if (alter_should_run(alter, &alter->items[i])) {
+                log_notice("output.alter.columns: %s", alter->items[i].statement);
+            }
+        }
+        postgres_tables_invalidate(columns->tables);
+    }
+    ok = ok && database_columns_load_target(columns, target, err);
+    /* A new definition has no items. DROP NOT NULL does nothing against a domain's NOT NULL. */
+    for (size_t i = 0; ok && !is_done && i < alter->count; i++) {
+        if (alter_should_run(alter, &alter->items[i])) {
+            alter_give_up(alter, target->def, &alter->items[i], "the statement has had no effect");
+        }
+    }
+    target->needs_ddl = false;
+    return ok;
+}
+
+bool database_columns_alter(const struct database_columns *columns, struct err *err)
+{
+    const struct targets *targets = output_table_targets(columns->pipeline->table);
+
+    for (size_t i = 0; targets != NULL && i < targets->count; i++) {
+        if (targets->items[i]->alter.is_due &&
+            !columns_alter_for(columns, targets->items[i], err)) {
+            return false;
+        }
+    }
+    return true;
+}

@@ -1,0 +1,493 @@
+/* What the ledger keeps of a refused row decides how it is retried:
+ *
+ *     output.table ─► its record, of which a retry makes a new row for the table as it is then
+ *                      └ the input has lost the record since the batch was staged ─► the row
+ *     the user's SQL ─► the row, since the SQL has had its other effects */
+#include "job/database/database_refused.h"
+
+#include "base/advice.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "job/core/job_internal.h"
+#include "job/core/topics_outputs.h"
+#include "job/stage/pipeline.h"
+#include "ledger/ledger_edit.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* Bytes of a row, and of PostgreSQL's error, in a message. The command at its end must fit, too. */
+enum { ROW_SHOWN = 200, REASON_SHOWN = 300 };
+
+void database_refused_init(struct database_refused *refused, struct job *job)
+{
+    *refused = (struct database_refused){.job = job};
+}
+
+void database_refused_in_member(struct database_refused *refused, struct ledger_row_origin *earlier,
+                                size_t earlier_count)
+{
+    refused->is_member = refused->knows_batch = true;
+    refused->is_retry = stage_last_run(refused->job)->is_retry;
+    refused->earlier = earlier;
+    refused->earlier_count = earlier_count;
+}
+
+void database_refused_reset(struct database_refused *refused)
+{
+    for (size_t i = 0; i < refused->count; i++) {
+        ledger_row_origin_deinit(&refused->rows[i].origin);
+        free(refused->rows[i].value);
+        free(refused->rows[i].reason);
+    }
+    refused->count = refused->first = 0;
+}
+
+void database_refused_deinit(struct database_refused *refused)
+{
+    database_refused_reset(refused);
+    free(refused->rows);
+    if (!refused->is_member) {
+        for (size_t i = 0; i < refused->earlier_count; i++) {
+            ledger_row_origin_deinit(&refused->earlier[i]);
+        }
+        free(refused->earlier);
+    }
+}
+
+/* ---- a row is refused ---- */
+
+/* The ledger tells whether the batch is a retry, also after a restart. No retry has ranges. */
+static bool refused_load_batch(struct database_refused *refused, struct err *err)
+{
+    struct ledger *ledger = refused->job->runtime.ledger;
+    const struct batch *plan = &refused->job->active.plan;
+
+    if (refused->knows_batch || plan->range_count > 0) {
+        return true;
+    }
+    refused->knows_batch = true;
+    return ledger_retry_has(ledger, plan->number, &refused->is_retry, err) &&
+           ledger_refused_origins(ledger, plan->number, &refused->earlier, &refused->earlier_count,
+                                  err);
+}
+
+/* The line of a retried row names its input by an earlier definition, so the ledger is asked. The
+ * error topic that the row had may be none of the job's any more: then it gets the first one. */
+static struct ledger_row_origin refused_earlier_origin(const struct definition *definition,
+                                                       const struct ledger_row_origin *earlier)
+{
+    size_t input = definition->input_count - 1;
+
+    while (input > 0 && strcmp(definition->inputs[input].error_topic, earlier->error_topic) != 0) {
+        input--;
+    }
+    return (struct ledger_row_origin){
+        .topic = earlier->topic == NULL ? NULL : mem_text(earlier->topic),
+        .partition = earlier->partition,
+        .offset = earlier->offset,
+        .error_topic = mem_text(definition_error_topic(definition, input)),
+        .input = earlier->input,
+    };
+}
+
+/* Only where a table follows a topic is it certain which record a row was made of. */
+static struct ledger_row_origin refused_line_origin(const struct definition *definition,
+                                                    const struct rows_table *table,
+                                                    struct bytes line)
+{
+    const struct rows_origin origin = rows_origin(line);
+    uint32_t index = origin.input < definition->input_count ? origin.input : 0;
+    const struct definition_input *input = &definition->inputs[index];
+
+    return (struct ledger_row_origin){
+        .topic = rows_have_op_column(table) ? mem_text(input->topic) : NULL,
+        .partition = origin.partition,
+        .offset = origin.offset,
+        .error_topic = mem_text(definition_error_topic(definition, index)),
+        .input = index,
+    };
+}
+
+static char *refused_json(const struct rows_table *table, struct bytes line,
+                          const struct ledger_row_origin *origin)
+{
+    char *name = origin->topic == NULL ? NULL
+                                       : mem_print("%s[%" PRId32 "]:%" PRId64, origin->topic,
+                                                   origin->partition, origin->offset);
+    char *json = rows_json(table, line, name);
+
+    free(name);
+    return mem_grow(json, strlen(json) + 1, 1); /* all rows of a batch may be refused */
+}
+
+/* The row is all that its record has led to, so the record can be kept or skipped instead. */
+static bool refused_is_record(const struct database_refused *refused,
+                              const struct ledger_refused_row *row)
+{
+    return refused->job->runtime.config->output_table != NULL && row->origin.topic != NULL &&
+           refused->earlier_count == 0;
+}
+
+struct ledger_record database_refused_origin(const struct database_refused *refused,
+                                             const struct ledger_refused_row *row)
+{
+    const struct batch *batch = stage_last_run(refused->job)->batch;
+    struct ledger_record origin = {.topic = batch->definition.inputs[row->origin.input].topic,
+                                   .partition = row->origin.partition,
+                                   .offset = row->origin.offset};
+    int64_t r = batch_find_range(batch, origin.topic, origin.partition);
+
+    if (batch->range_count == 0) {
+        return origin; /* a row that is retried as a row keeps its origin */
+    }
+    if (r >= 0 && origin.offset >= batch->ranges[r].from &&
+        origin.offset < batch->ranges[r].until) {
+        return origin;
+    }
+    return (struct ledger_record){.topic = batch->definition.inputs[batch->ranges[0].input].topic,
+                                  .partition = batch->ranges[0].partition,
+                                  .offset = batch->ranges[0].from};
+}
+
+/* A member's rows have no lasting position, so a person skips a row by its origin. But SQL that
+ * sorts or groups gives the row another origin once more records have come. So each skipped record
+ * of the batch stands for one refused row, unless that record was set aside itself. */
+static bool refused_member_may_go(const struct database_refused *refused,
+                                  const struct ledger_refused_row *row, bool *may_out,
+                                  struct err *err)
+{
+    const struct batch_run *run = stage_last_run(refused->job);
+    const struct ledger_record origin = database_refused_origin(refused, row);
+    struct ledger *ledger = refused->job->runtime.ledger;
+    int64_t unused = 0;
+    bool ok = ledger_is_skipped(ledger, &origin, may_out, err);
+
+    if (!ok || *may_out || refused_is_record(refused, row)) {
+        return ok;
+    }
+    for (size_t i = 0; ok && i < run->batch->range_count; i++) {
+        const struct range *range = &run->batch->ranges[i];
+        int64_t skips = 0;
+
+        ok = ledger_skips_count(ledger, run->batch->definition.inputs[range->input].topic, range,
+                                &skips, err);
+        unused += skips;
+    }
+    for (size_t i = 0; ok && unused > 0 && i < run->aside_count; i++) {
+        const struct ledger_record record = stage_ledger_record(
+            run->batch, run->records, &run->records->items[run->asides[i].record]);
+        bool is_skipped = false;
+
+        ok = ledger_is_skipped(ledger, &record, &is_skipped, err);
+        unused -= is_skipped;
+    }
+    *may_out = (int64_t)refused->count <= unused;
+    return ok;
+}
+
+/* May the row be set aside? The settings allow that, or oncesink-recover skip does. */
+static bool refused_may_go(const struct database_refused *refused,
+                           const struct ledger_refused_row *row, bool *may_out, struct err *err)
+{
+    const struct active_batch *active = &refused->job->active;
+    struct ledger *ledger = refused->job->runtime.ledger;
+    const struct ledger_record record = {.topic = row->origin.topic,
+                                         .partition = row->origin.partition,
+                                         .offset = row->origin.offset};
+
+    if (active->plan.definition.on_bad_record != ON_BAD_RECORD_STOP || refused->is_retry) {
+        *may_out = true;
+        return true;
+    }
+    if (refused->is_member) {
+        return refused_member_may_go(refused, row, may_out, err);
+    }
+    if (!ledger_refused_is_skipped(ledger, (int64_t)row->position, may_out, err)) {
+        return false;
+    }
+    if (*may_out || !refused_is_record(refused, row)) {
+        return true;
+    }
+    /* The row wasn't skipped by its position, but its record may have been. */
+    return ledger_is_skipped(ledger, &record, may_out, err);
+}
+
+/* The end of the message; the caller frees it. */
+static char *refused_advice(const struct database_refused *refused,
+                            const struct ledger_refused_row *row)
+{
+    static const char FORMAT[] = ", or set %s, then start again; or set this one aside: %s";
+    const struct job *job = refused->job;
+    const char *policy =
+        pipeline_advise_policy(pipeline_can_keep(job->runtime.config, job->pipeline));
+
+    if (job->active.complete) {
+        return mem_text(", then start again");
+    }
+    if (refused->is_member) {
+        const struct ledger_record origin = database_refused_origin(refused, row);
+
+        return mem_print(FORMAT, policy,
+                         advice_command("skip --record %s[%d]:%" PRId64 " --reason refused",
+                                        origin.topic, (int)origin.partition, origin.offset)
+                             .text);
+    }
+    if (refused_is_record(refused, row)) {
+        return mem_print(FORMAT, policy,
+                         advice_command("skip --record %s[%d]:%" PRId64 " --reason refused",
+                                        row->origin.topic, (int)row->origin.partition,
+                                        row->origin.offset)
+                             .text);
+    }
+    return mem_print(FORMAT, policy,
+                     advice_command("skip --row %" PRId64 ":%zu --reason refused",
+                                    job->active.plan.number, row->position)
+                         .text);
+}
+
+/* If Kafka has committed the batch's last transaction, no dead letter can be added, and the job
+ * must stop. That happens only when the database had the batch, and was restored since. */
+static bool refused_check(const struct database_refused *refused,
+                          const struct ledger_refused_row *row, struct err *err)
+{
+    static const char STAGED[] =
+        "The row is staged: for a new format or output.table.types, set it aside and retry it. ";
+    const struct active_batch *active = &refused->job->active;
+    bool can_remake = refused_is_record(refused, row) && !refused->is_member && !active->complete;
+    bool may_go = false;
+    char *advice;
+
+    if (!active->complete && !refused_may_go(refused, row, &may_go, err)) {
+        return false;
+    }
+    if (may_go) {
+        return true;
+    }
+    advice = refused_advice(refused, row);
+    err_set(err, ERR_DECISION, 0,
+            "a row of batch %" PRId64 " is refused by %.*s%s: %.*s%s. %sChange the table%s",
+            active->plan.number, err_fit(row->reason, REASON_SHOWN), row->reason,
+            strlen(row->reason) > REASON_SHOWN ? "…" : "", err_fit(row->value, ROW_SHOWN),
+            row->value, strlen(row->value) > ROW_SHOWN ? "…" : "", can_remake ? STAGED : "",
+            advice);
+    free(advice);
+    return false;
+}
+
+/* Names the statements that would let the table take more. */
+static void refused_warn_of_columns(const struct database_refused *refused)
+{
+    const struct targets *targets = output_table_targets(refused->job->pipeline->table);
+
+    for (size_t i = 0; targets != NULL && i < targets->count; i++) {
+        struct target *target = targets->items[i];
+
+        if (target->alter.count > 0 && strcmp(target->name, refused->table->name) == 0) {
+            alter_warn(&target->alter, target->def, true);
+        }
+    }
+}
+
+bool database_refused_add(void *arg, size_t row, struct bytes line, struct err *err)
+{
+    struct database_refused *refused = arg;
+    const struct definition *definition = &refused->job->active.plan.definition;
+    struct ledger_refused_row *added;
+
+    refused->rows = mem_grow(refused->rows, refused->count + 1, sizeof(*refused->rows));
+    added = &refused->rows[refused->count++];
+    *added = (struct ledger_refused_row){.position = refused->first + row,
+                                         .reason = mem_text(err->text),
+                                         .table = refused->table,
+                                         .line = line};
+    if (!refused_load_batch(refused, err)) {
+        return false;
+    }
+    added->origin = added->position < refused->earlier_count
+                        ? refused_earlier_origin(definition, &refused->earlier[added->position])
+                        : refused_line_origin(definition, refused->table, line);
+    added->value = refused_json(refused->table, line, &added->origin);
+    refused_warn_of_columns(refused);
+    return refused_check(refused, added, err);
+}
+
+bool database_refused_add_table(struct database_refused *refused, const bool *left_out,
+                                struct err *err)
+{
+    struct bytes *lines;
+    bool ok = true;
+
+    if (!refused_load_batch(refused, err) || refused->earlier_count == 0) {
+        return false;
+    }
+    lines = rows_lines(refused->table);
+    for (size_t row = 0; ok && row < refused->table->count; row++) {
+        ok = left_out[row] || database_refused_add(refused, row, lines[row], err);
+    }
+    free(lines);
+    return ok;
+}
+
+/* ---- their records ---- */
+
+/* Index of the range that the row's record was read from; −1 = no record is kept for it. */
+static int64_t refused_range(const struct database_refused *refused,
+                             const struct ledger_refused_row *row, const struct batch *batch)
+{
+    if (!refused_is_record(refused, row)) {
+        return -1;
+    }
+    return batch_find_range(batch, row->origin.topic, row->origin.partition);
+}
+
+/* The rows borrow their records' bytes. */
+void database_refused_attach_records(struct database_refused *refused, const struct batch *batch,
+                                     struct records *records)
+{
+    for (size_t i = 0; i < refused->count; i++) {
+        struct ledger_refused_row *row = &refused->rows[i];
+        int64_t range = refused_range(refused, row, batch);
+        int64_t at = range < 0 ? -1 : records_find(records, (size_t)range, row->origin.offset);
+
+        if (at >= 0) {
+            row->record =
+                stage_ledger_record(batch, records, records_make_whole(records, (size_t)at));
+        }
+    }
+}
+
+/* Reads the records from Kafka again, in each range from the first refused one on. */
+static bool refused_read_again(const struct database_refused *refused, struct records *records,
+                               struct err *err)
+{
+    const struct batch *batch = &refused->job->active.plan;
+    int64_t *from = mem_array(batch->range_count, sizeof(*from));
+    bool needs_any = false;
+    bool ok;
+
+    for (size_t i = 0; i < batch->range_count; i++) {
+        from[i] = batch->ranges[i].until;
+    }
+    for (size_t i = 0; i < refused->count; i++) {
+        int64_t range = refused_range(refused, &refused->rows[i], batch);
+
+        if (range >= 0 && refused->rows[i].origin.offset < from[range]) {
+            from[range] = refused->rows[i].origin.offset;
+            needs_any = true;
+        }
+    }
+    ok = !needs_any || stage_read_again(refused->job, from, records, err);
+    free(from);
+    return ok;
+}
+
+/* The batch's records, where they aren't in memory any more. Zero at first. */
+struct reloaded {
+    struct records records;
+    struct batch from; /* the ranges of a retry, whose plan has none */
+};
+
+static bool refused_find_records(struct database_refused *refused, struct reloaded *reloaded,
+                                 struct err *err)
+{
+    struct active_batch *active = &refused->job->active;
+
+    if (refused->is_retry) {
+        if (!stage_reload_retried(refused->job, &reloaded->from, &reloaded->records, err)) {
+            return false;
+        }
+        database_refused_attach_records(refused, &reloaded->from, &reloaded->records);
+        return true;
+    }
+    if (active->records.count > 0) {
+        database_refused_attach_records(refused, &active->plan, &active->records);
+        return true;
+    }
+    if (!refused_read_again(refused, &reloaded->records, err)) {
+        return false;
+    }
+    database_refused_attach_records(refused, &active->plan, &reloaded->records);
+    return true;
+}
+
+/* ---- storing them in the ledger ---- */
+
+/* Chooses each row's partition of the dead-letter topic. If the batch hasn't sent to that partition
+ * so far, the ledger gets its place. */
+static bool refused_choose_partitions(struct database_refused *refused, struct err *err)
+{
+    struct job *job = refused->job;
+
+    for (size_t i = 0; i < refused->count; i++) {
+        struct ledger_refused_row *row = &refused->rows[i];
+        size_t output;
+
+        if (!aside_reach(&job->delivery, row->origin.error_topic, row->origin.partition, &output,
+                         err)) {
+            return false;
+        }
+        row->error_partition = job->topics.outputs.items[output].partition;
+    }
+    return true;
+}
+
+struct storing {
+    const struct database_refused *refused;
+    int64_t wall_ms;
+};
+
+static bool refused_put(void *arg, struct err *err)
+{
+    const struct storing *storing = arg;
+    const struct database_refused *refused = storing->refused;
+    const struct job *job = refused->job;
+
+    return ledger_refused_put(job->runtime.ledger, &job->active.plan, refused->rows, refused->count,
+                              storing->wall_ms, err);
+}
+
+bool database_refused_store(struct database_refused *refused, struct err *err)
+{
+    struct job *job = refused->job;
+    struct outbox *outbox = &job->active.outbox;
+    struct storing storing = {.refused = refused, .wall_ms = clock_wall_ms(&job->runtime.clock)};
+    struct reloaded reloaded = {0};
+    bool sends = job->active.plan.definition.on_bad_record != ON_BAD_RECORD_KEEP;
+    bool are_found;
+    bool ok;
+
+    if (refused->count == 0) {
+        return true;
+    }
+    ok = refused_find_records(refused, &reloaded, err) &&
+         (!sends || refused_choose_partitions(refused, err)) &&
+         runtime_transaction(&job->runtime, refused_put, &storing, err);
+    records_deinit(&reloaded.records);
+    batch_deinit(&reloaded.from);
+    if (!ok) {
+        return false;
+    }
+    for (size_t i = 0; sends && i < refused->count; i++) {
+        ledger_refused_error_record(&refused->rows[i], storing.wall_ms, outbox);
+    }
+    are_found = outbox_find_outputs(outbox, &job->topics.outputs);
+    assert(are_found);
+    database_refused_report(refused);
+    return true;
+}
+
+void database_refused_report(const struct database_refused *refused)
+{
+    struct batch *plan = &refused->job->active.plan;
+
+    if (refused->count == 0) {
+        return;
+    }
+    plan->sql.set_aside += (int64_t)refused->count;
+    log_warning("batch %" PRId64 ": %zu rows are refused, and set aside; the first by %s. The %s "
+                "has them. Once the table takes them: %s",
+                plan->number, refused->count, refused->rows[0].reason,
+                refused->is_member ? "table oncesink_set_aside" : "ledger's view set_aside_records",
+                advice_command("retry").text);
+}

@@ -1,0 +1,199 @@
+/* Writes a batch's rows inside its transaction. That takes two round trips, however many tables the
+ * batch has: one locks them all, and one has their rows. Only a COPY, a table with a refused
+ * row, or a limit (database_limit.c) takes more. */
+#include "job/database/database_internal.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "job/stage/pipeline.h"
+#include "ledger/ledger_database.h"
+#include "table/value/nul.h"
+
+#include <assert.h>
+#include <inttypes.h>
+#include <stdlib.h>
+
+enum { COPIES_MAX = 4 }; /* a table that has less than this share of the rows is small */
+
+/* The tables of the outbox that have rows. */
+struct batch_tables {
+    struct postgres_rows *items;
+    size_t count;
+    bool *left_out; /* for each row of the batch */
+};
+
+/* The rows have a truncate that can't spare the rows of other topics. */
+static bool table_gets_emptied(const struct postgres_rows *table)
+{
+    static const char END[] = {'\t', ROWS_TRUNCATE, '\n'};
+    const struct rows_table *rows = table->rows;
+
+    if (rows->roles == NULL || rows->are_plain ||
+        memmem(rows->lines.at, rows->lines.size, END, sizeof(END)) == NULL) {
+        return false;
+    }
+    /* The table may have got that column after the rows were staged. */
+    for (size_t i = 0; table->def->parts[FROM_TOPIC] != NULL && i < rows->column_count; i++) {
+        if (strcmp(rows->columns[i], table->def->parts[FROM_TOPIC]->name) == 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool batch_tables_init(struct batch_tables *tables, struct database *database,
+                              struct database_refused *refused, struct err *err)
+{
+    const struct rows *rows = &database->job->active.outbox.rows;
+    const struct targets *targets = output_table_targets(database->job->pipeline->table);
+    const bool replaces_nul = database->job->runtime.config->table.nul == TABLE_NUL_REPLACE;
+    const char **names = mem_array(rows->table_count, sizeof(*names));
+    size_t count = rows_count(rows);
+    size_t first = 0;
+    bool ok;
+
+    warnings_renew(clock_monotonic_ms());
+    *tables = (struct batch_tables){.items = mem_array(rows->table_count, sizeof(*tables->items)),
+                                    .left_out = mem_array(count, sizeof(*tables->left_out))};
+    for (size_t i = 0; i < rows->table_count; i++) {
+        const struct rows_table *table = &rows->tables[i];
+
+        if (table->count > 0) {
+            const bool is_other = targets != NULL && table->mapping_id != targets->mapping_id;
+
+            names[tables->count] = table->name;
+            tables->items[tables->count++] =
+                (struct postgres_rows){.rows = table,
+                                       .is_small = table->count * COPIES_MAX < count,
+                                       .has_other_mapping = is_other,
+                                       .left_out = tables->left_out + first,
+                                       .rows_max = (size_t)database->limit.rows,
+                                       .refused = database_refused_add,
+                                       .arg = refused};
+        }
+        first += table->count;
+    }
+    /* A batch that is still being synced has just been staged, so none of its rows is left out. */
+    ok = (database->is_shared || database->job->delivery.unsynced ||
+          ledger_refused_left_out(database->job->runtime.ledger, tables->left_out, count, err)) &&
+         postgres_tables_lock(&database->tables, database->postgres, names, tables->count, err);
+    for (size_t i = 0; ok && i < tables->count; i++) {
+        tables->items[i].def = postgres_tables_peek(&database->tables, names[i]);
+        if (tables->items[i].def != NULL) {
+            ok = !table_gets_emptied(&tables->items[i]) ||
+                 postgres_job_find_other(database->postgres, database->job->runtime.config,
+                                         tables->items[i].def->postgres.id,
+                                         &tables->items[i].other_job, err);
+        }
+    }
+    for (size_t i = 0; ok && replaces_nul && i < rows->table_count; i++) {
+        struct rows_table *table = &rows->tables[i];
+        struct table_def *def =
+            table->count > 0 ? postgres_tables_peek(&database->tables, table->name) : NULL;
+
+        if (def != NULL) {
+            nul_replace(table, def);
+        }
+    }
+    free((void *)names);
+    return ok;
+}
+
+/* A retry must not stop the job for good. So its rows are refused again if their table is gone, or
+ * no longer has their columns. So are those of another mapping: they may have a field that is
+ * excluded now, or delete a row that should stay. */
+static bool database_write_table(struct database *database, const struct postgres_rows *table,
+                                 struct database_refused *refused, struct err *err)
+{
+    refused->table = table->rows;
+    if (table->has_other_mapping) {
+        err_set(err, ERR_SETTINGS, 0,
+                "%s: the row was made with another mapping, and its record is gone. Retry it with "
+                "the earlier output.table settings, or write it yourself",
+                table->rows->name);
+        if (database_refused_add_table(refused, table->left_out, err)) {
+            return true;
+        }
+        if (err->kind != ERR_SETTINGS) {
+            return false;
+        }
+        if (refused->first == 0) {
+            log_warning("batch %" PRId64 " was staged with another mapping. Its rows keep their "
+                        "fields and deletes; the new settings hold from the next batch on",
+                        database->job->active.plan.number);
+        }
+    }
+    if (table->def == NULL) {
+        postgres_table_refuse_missing(database->postgres, table->rows->name, err);
+    } else if (postgres_write(database->postgres, table, err)) {
+        return true;
+    }
+    if (err->kind == ERR_SETTINGS && database_refused_add_table(refused, table->left_out, err)) {
+        return true;
+    }
+    /* These rows were made for the table as it was. A member can make them again. */
+    if (err->kind == ERR_SETTINGS && !database->is_shared) {
+        err->kind = ERR_DECISION;
+        err_wrap(err, "batch %" PRId64 " is staged, and needs its table as it was",
+                 database->job->active.plan.number);
+    }
+    return false;
+}
+
+/* The tables after one that fails have been sent in vain. So fewer are sent next: as many as were
+ * written, and then twice as many each time. */
+static bool database_write_tables(struct database *database, struct database_refused *refused,
+                                  struct err *err)
+{
+    struct batch_tables tables;
+    bool ok = batch_tables_init(&tables, database, refused, err);
+    size_t size = tables.count;
+
+    for (size_t at = 0; ok;) {
+        bool is_last = size >= tables.count - at;
+        size_t count = is_last ? tables.count - at : size;
+        size_t written = 0;
+
+        ok = postgres_write_pipelined(database->postgres, tables.items + at, count, is_last,
+                                      &written, err);
+        assert(written <= count);
+        at += written;
+        if (!ok || (is_last && written == count)) {
+            break;
+        }
+        if (written == count) {
+            size *= 2;
+            continue;
+        }
+        size = tables.items[at].has_failed ? written + 1 : size;
+        refused->first = (size_t)(tables.items[at].left_out - tables.left_out);
+        ok = database_write_table(database, &tables.items[at++], refused, err);
+    }
+    /* Some warnings come only when the rows are written. The ledger gets them before PostgreSQL
+     * commits: after that, a new process wouldn't write these rows again. */
+    ok = ok &&
+         runtime_commit_warnings(&database->job->runtime, database->job->active.plan.number, err);
+    for (size_t i = 0; i < tables.count; i++) {
+        free(tables.items[i].other_job);
+    }
+    free(tables.items);
+    free(tables.left_out);
+    return ok;
+}
+
+/* Deferred constraints are checked after the last row. If one is broken, the error doesn't tell by
+ * which row. So the batch is written once more, with immediate constraints. */
+bool database_write_rows(struct database *database, struct database_refused *refused,
+                         struct err *err)
+{
+    if (database_write_tables(database, refused, err)) {
+        return true;
+    }
+    if (err->kind != ERR_CONTENT) {
+        return false;
+    }
+    database_refused_reset(refused);
+    return postgres_write_anew(database->postgres, err) &&
+           database_write_tables(database, refused, err);
+}

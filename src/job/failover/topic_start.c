@@ -1,0 +1,234 @@
+/* K6, the start.
+ *
+ *     the topic → its head → judge ─► the group's choice ─► fence → commit `owner`
+ *         ▲                                  │ a standby                 │
+ *         └─── now and then, or after trouble ┴──────────────────────────┤
+ *                                                                        ▼
+ *           keep the file, or restore ◄─ check the sum ◄─ read it all ◄─ its head → judge
+ *
+ * So a wrong setting fences nobody, and each start checks the topic. The second verdict decides:
+ * until the fence, the last owner could write. */
+#include "job/failover/ledger_topic_internal.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "kafka/create_topic.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { AGAIN_MS = 500 };
+
+/* ---- the verdict ---- */
+
+static bool start_refuse_conflict(const struct ledger_topic *it, const char *path,
+                                  const struct ledger_head *head, const struct local_ledger *local,
+                                  struct err *err)
+{
+    char *away = ledger_file_advise_away(path);
+
+    err_set(err, ERR_DECISION, 0,
+            "ledger %s (%.12s, batch %" PRId64 ") has commits that ledger.topic '%s' (%.12s, batch "
+            "%" PRId64 ") lacks, and doesn't continue it. To go on with the file, name a topic "
+            "that isn't there yet. To go on with the topic, move the file away: %s",
+            path, local->uuid, local->batch, it->name, head->uuid, head->batch, away);
+    free(away);
+    return false;
+}
+
+bool topic_judge(struct ledger_topic *it, const char *path, const struct ledger_head *head,
+                 bool checks, struct local_ledger *local_out, bool *restores_out, struct err *err)
+{
+    const char *job = it->config->job_name;
+    enum head_verdict verdict;
+
+    if (!ledger_file_look(path, job, false, local_out, err)) {
+        return false;
+    }
+    if (checks && ledger_head_judge(head, local_out, job, it->name_and_id) == HEAD_KEEP &&
+        !ledger_file_look(path, job, true, local_out, err)) {
+        return false;
+    }
+    verdict = ledger_head_judge(head, local_out, job, it->name_and_id);
+    *restores_out = verdict == HEAD_RESTORE;
+    switch (verdict) {
+    case HEAD_KEEP:
+    case HEAD_RESTORE:
+        break;
+    case HEAD_OTHER_JOB:
+        return err_set(err, ERR_SETTINGS, 0,
+                       "ledger.topic '%s' belongs to the job '%s', not to '%s': each job needs a "
+                       "topic of its own",
+                       it->name, head->job, job);
+    case HEAD_NO_LEDGER:
+        return err_set(
+            err, ERR_LEDGER, 0,
+            "ledger %s is damaged, and ledger.topic '%s' has none. Move it away; then see "
+            "oncesink-troubleshooting(7), 'A lost or damaged ledger'",
+            path, it->name);
+    case HEAD_CONFLICT:
+        return start_refuse_conflict(it, path, head, local_out, err);
+    }
+    return true;
+}
+
+bool topic_refuse_damage(const struct ledger_topic *it, struct err *err)
+{
+    return err_set(
+        err, ERR_DECISION, 0,
+        "ledger.topic '%s' has lost records, or has damaged ones, so the ledger can't be "
+        "restored. Start the job on the machine that ran it last: that mends the topic. "
+        "If that disk is lost, name a topic that isn't there yet, and see "
+        "oncesink-troubleshooting(7), 'A lost or damaged ledger'",
+        it->name);
+}
+
+/* ---- before the fence ---- */
+
+/* The open segment is never compacted, and each start reads it. */
+static bool start_create_topic(struct ledger_topic *it, struct err *err)
+{
+    const struct new_topic wanted = {
+        .name = it->name,
+        .partitions = 1,
+        .replicas = (int32_t)it->config->output_replicas,
+        .settings = {{"cleanup.policy", "compact"}, {"segment.bytes", "67108864"}},
+        .setting_count = 2,
+    };
+
+    if (!create_topic(it->admin, &wanted, &it->patience, err) ||
+        !topic_await(it, TOPIC_MISSING_MS, err)) {
+        return err->cause == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED
+                   ? topic_refuse_right(it, "Create", err)
+                   : err_wrap(err, "ledger.topic");
+    }
+    return topic_known(it)->partitions > 0 || topic_refuse_lost(it, "is gone", err);
+}
+
+static bool start_look(struct ledger_topic *it, struct err *err)
+{
+    struct ledger_image tail;
+    struct offset_span log;
+    struct local_ledger local;
+    bool restores;
+
+    return topic_await(it, 0, err) &&
+           (topic_known(it)->partitions > 0 || start_create_topic(it, err)) &&
+           topic_check(it, err) && topic_read_tail(it, 0, &tail, &log, err) &&
+           topic_judge(it, it->file.path, &tail.head, false, &local, &restores, err);
+}
+
+/* Afterwards only this process can write, until another one fences. */
+static bool start_claim(struct ledger_topic *it, bool stands_by, struct ledger_image *tail_out,
+                        struct offset_span *log_out, struct err *err)
+{
+    struct wait wait;
+
+    for (;;) {
+        bool is_due = false;
+
+        if (!start_look(it, err)) {
+            return false;
+        }
+        if (it->is_standby) {
+            topic_end_reading(it);
+        }
+        if (!standby_await_turn(it, stands_by, &is_due, err)) {
+            return false;
+        }
+        if (is_due) {
+            continue;
+        }
+        if (writer_fence(it, err) && writer_claim(it, err) &&
+            topic_read_tail(it, it->writer.last_offset + 1, tail_out, log_out, err)) {
+            return topic_check_writer(it, tail_out, err);
+        }
+        if (err->kind != ERR_PRODUCER) {
+            return false;
+        }
+        log_warning("%s; trying again with a new producer", err->text);
+        wait_init(&wait, &it->patience);
+        if (!wait_pause(&wait, AGAIN_MS, err)) {
+            return false;
+        }
+    }
+}
+
+/* ---- after it ---- */
+
+/* A file that is kept mends the topic with the first sync. */
+static bool start_check_image(struct ledger_topic *it, bool has_kept_file, struct err *err)
+{
+    const struct ledger_image *image = &it->image;
+
+    if (image->head.timeline.id[0] == '\0' ? !image->has_pages && it->log_start == 0
+                                           : ledger_image_is_whole(image)) {
+        return true;
+    }
+    if (!has_kept_file) {
+        return topic_refuse_damage(it, err);
+    }
+    log_warning(
+        "ledger.topic '%s' has lost records, or has damaged ones; this ledger replaces them",
+        it->name);
+    return true;
+}
+
+static void start_tell(const struct ledger_topic *it, const struct local_ledger *local,
+                       bool restores, int64_t took_ms)
+{
+    const struct ledger_head *head = &it->image.head;
+
+    if (restores) {
+        log_notice("the ledger is restored from ledger.topic '%s': batch %" PRId64 ", %" PRId64
+                   " KiB in %" PRId64 " ms",
+                   it->name, head->batch, (int64_t)head->pages * head->page_size / 1024, took_ms);
+    } else if (strcmp(local->topic, it->name_and_id) == 0 &&
+               local->acknowledged > head->timeline.commits) {
+        log_warning("ledger.topic '%s' lacks commits that it has had; this ledger fills it again",
+                    it->name);
+    }
+    if (topic_known(it)->replicas == 1) {
+        log_warning("ledger.topic '%s' has one replica: if that broker's disk is lost, only this "
+                    "machine has the ledger",
+                    it->name);
+    }
+}
+
+bool ledger_topic_take_over(struct ledger_topic *it, bool stands_by, struct err *err)
+{
+    const char *path = it->file.path;
+    struct ledger_restore *restore = NULL;
+    struct local_ledger local;
+    struct ledger_image tail;
+    struct offset_span log;
+    int64_t begun_ms;
+    bool restores;
+    bool ok;
+
+    if (!topic_connect(it, err) || !start_claim(it, stands_by, &tail, &log, err)) {
+        return false;
+    }
+    begun_ms = clock_monotonic_ms();
+    if (!topic_judge(it, path, &tail.head, true, &local, &restores, err)) {
+        return false;
+    }
+    it->log_start = log.from;
+    it->replica.acknowledged = it->replica.timeline.commits = tail.head.timeline.commits;
+    ok = (!restores || ledger_restore_open(path, &restore, err)) &&
+         topic_read_image(it, &tail.head, log, restore, err) &&
+         start_check_image(it, !restores && local.state == LOCAL_SOUND, err) &&
+         (!restores || ledger_restore_finish(restore, &it->image.head, err));
+    ledger_restore_close(restore);
+    if (!ok) {
+        ledger_topic_explain(it, err); /* compaction may have kept only a later owner's pages */
+        return false;
+    }
+    topic_end_reading(it);
+    start_tell(it, &local, restores, clock_monotonic_ms() - begun_ms);
+    if (!restores && local.timeline.commits > it->replica.timeline.commits) {
+        it->replica.timeline.commits = local.timeline.commits;
+    }
+    return true;
+}

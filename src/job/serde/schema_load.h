@@ -1,0 +1,11 @@
+/* The schema that a setting names by its file: avro:FILE, protobuf:FILE. Main thread. */
+#ifndef SCHEMA_LOAD_H
+#define SCHEMA_LOAD_H
+
+#include "config/config_format.h"
+#include "job/serde/schema.h"
+
+/* Reads the file, and those that a .proto file imports. NULL: ERR_SETTINGS names the file. */
+struct schema *schema_load(const struct config_format *format, struct err *err);
+
+#endif

@@ -1,0 +1,23 @@
+/* Where a partition begins for which the group of a shared job has no offset (O4, the missing
+ * mark). A job with a database doesn't ask this: the database tells. Main thread. */
+#ifndef START_OFFSETS_H
+#define START_OFFSETS_H
+
+#include "job/core/recovery.h"
+
+/* Sets the start offset of each item that has none. `inputs`: for each item, its index into the
+ * topics' inputs. ERR_DECISION: an offset can't be determined. */
+MUST_CHECK bool start_offsets_find(struct recovery *recovery, struct group_offset *items,
+                                   const size_t *inputs, size_t count, struct err *err);
+
+/* I6, another group's offsets: if the job's group has no offset at all, commits those of all
+ * inputs, also of other members'. ERR_DECISION as above. */
+MUST_CHECK bool start_offsets_begin_all(struct recovery *recovery, struct err *err);
+
+/* A new ledger can't tell that an output was created again. So this warns of an output that has
+ * never had a record, though the marks in `items` show that its input was read. */
+MUST_CHECK bool start_offsets_warn_of_outputs(struct recovery *recovery,
+                                              const struct group_offset *items, size_t count,
+                                              struct err *err);
+
+#endif

@@ -1,0 +1,313 @@
+#include "job/stage/pipeline.h"
+
+#include "base/log.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "config/config_inputs.h"
+#include "config/config_topics.h"
+#include "formats/framing.h"
+#include "ledger/ledger_scratch.h"
+#include "sql/user_sql_text.h"
+#include "job/stage/bad_records.h"
+#include "job/stage/table_check.h"
+#include "protocol/packed_headers.h"
+#include "protocol/provenance.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { SQL_MIB_MAX = 1000 }; /* SQLite takes no more either */
+
+/* ---- the text ---- */
+
+static char *read_file(const char *path, struct err *err)
+{
+    FILE *file = fopen(path, "re");
+    char *text = NULL;
+    size_t size = 0;
+
+    if (file == NULL) {
+        const char *advice = "";
+
+        if (errno == EACCES) {
+            advice = "; a service reads as the user oncesink, and can't see home folders: "
+                     "put the file into /etc/oncesink, and let that user read it";
+        } else if (path[0] != '/') {
+            advice = "; give its whole path, as it isn't looked for beside the settings";
+        }
+        err_set(err, ERR_SETTINGS, errno, "pipeline.sql: %s can't be read: %s%s", path,
+                strerror(errno), advice);
+        return NULL;
+    }
+    if (!text_read(file, path, SQL_MIB_MAX, &text, &size, err)) {
+        err_wrap(err, "pipeline.sql");
+    }
+    fclose(file);
+    return text;
+}
+
+static bool runs_over_batches(const char *text)
+{
+    struct sql_piece statement;
+
+    while (statement = sql_statement(&text), statement.at < statement.end) {
+        const char *at = statement.at;
+
+        if (!sql_is(sql_token(&at), "CREATE")) {
+            return true;
+        }
+    }
+    return false;
+}
+
+char *pipeline_text(const struct config *config, struct user_sql_text *source_out, struct err *err)
+{
+    char *text = config->pipeline_sql == NULL ? mem_text("") : read_file(config->pipeline_sql, err);
+
+    *source_out = (struct user_sql_text){
+        .file = config->pipeline_sql != NULL ? config->pipeline_sql : "output.table",
+        .text = text,
+        .only_creates = config->output_table != NULL,
+        .is_shared = config->group_share,
+        .json = config->pipeline_json,
+    };
+    return text;
+}
+
+static bool pipeline_check_settings(const struct config *config, const char *file,
+                                    const struct pipeline *pipeline, struct err *err)
+{
+    const struct rows *shape = pipeline_shape(pipeline);
+
+    if (shape->table_count > 0 && config->database == NULL) {
+        return err_set(err, ERR_SETTINGS, 0, "%s inserts into db.%s: set output.database", file,
+                       shape->tables[0].name);
+    }
+    if (shape->table_count == 0 && config->database != NULL && config->output_table == NULL) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "%s: no statement inserts into output.database: write INSERT INTO db.TABLE "
+                       "(COLUMN, …), or leave the setting out",
+                       file);
+    }
+    if (config->on_bad_record == ON_BAD_RECORD_KEEP && !pipeline_can_keep(config, pipeline)) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "%s: on.bad.record = keep is for jobs that fill only tables, and this SQL "
+                       "%s: use set-aside",
+                       file, pipeline_sends(pipeline) ? "inserts into output" : "fills none");
+    }
+    return !pipeline_sends(pipeline) || config_topics_check_sending(config, err);
+}
+
+bool pipeline_compile(const struct config *config, const struct user_sql_text *source,
+                      struct ledger *ledger, int64_t wall_ms, struct pipeline **pipeline_out,
+                      struct err *err)
+{
+    struct pipeline *pipeline = mem_zero(sizeof(*pipeline));
+    bool ok;
+
+    if (config->output_table == NULL) {
+        ok = user_sql_open(ledger, source, wall_ms, &pipeline->sql, err);
+    } else {
+        ok = (config->database != NULL || user_sql_new(ledger, source, &pipeline->sql, err)) &&
+             output_table_open(config, ledger, pipeline->sql, wall_ms, &pipeline->table, err);
+    }
+    if (!ok) {
+        pipeline_close(pipeline);
+        return false;
+    }
+    *pipeline_out = pipeline;
+    return true;
+}
+
+bool pipeline_open(const struct config *config, struct ledger *ledger, int64_t wall_ms,
+                   struct pipeline **pipeline_out, struct err *err)
+{
+    struct user_sql_text source;
+    char *text = pipeline_text(config, &source, err);
+    bool ok = text != NULL;
+
+    if (ok && config->output_table == NULL && !runs_over_batches(text)) {
+        ok = err_set(err, ERR_SETTINGS, 0,
+                     "%s: no statement runs over a batch, so its records would vanish: INSERT INTO "
+                     "output what is to be sent",
+                     source.file);
+    }
+    ok = ok && pipeline_compile(config, &source, ledger, wall_ms, pipeline_out, err);
+    if (ok && !pipeline_check_settings(config, source.file, *pipeline_out, err)) {
+        pipeline_close(*pipeline_out);
+        *pipeline_out = NULL;
+        ok = false;
+    }
+    free(text);
+    return ok;
+}
+
+void pipeline_close(struct pipeline *pipeline)
+{
+    if (pipeline == NULL) {
+        return;
+    }
+    output_table_close(pipeline->table);
+    user_sql_close(pipeline->sql);
+    free(pipeline);
+}
+
+/* ---- what it writes to ---- */
+
+bool pipeline_is_for_database(const struct pipeline *pipeline)
+{
+    return pipeline->sql == NULL || user_sql_fills_only_database(pipeline->sql);
+}
+
+/* SQL that needs a table of the lost ledger doesn't compile in a new one. */
+bool pipeline_needs_only_marks(const struct config *config)
+{
+    struct ledger *scratch = NULL;
+    struct pipeline *pipeline = NULL;
+    struct err ignored;
+    bool needs = config->delivery == DELIVERY_TRANSACTIONAL && config->database == NULL &&
+                 config->output_table == NULL && config->pipeline_sql != NULL &&
+                 ledger_scratch_open("", config->job_name, false, &scratch, &ignored) &&
+                 pipeline_open(config, scratch, 0, &pipeline, &ignored) &&
+                 !user_sql_has_tables(pipeline->sql);
+
+    pipeline_close(pipeline);
+    ledger_close(scratch);
+    return needs;
+}
+
+bool pipeline_sends(const struct pipeline *pipeline)
+{
+    return pipeline->sql != NULL && user_sql_sends(pipeline->sql);
+}
+
+/* A member's ledger may be lost at any time. */
+bool pipeline_can_keep(const struct config *config, const struct pipeline *pipeline)
+{
+    return !pipeline_sends(pipeline) && (!config->group_share || config->database != NULL);
+}
+
+const char *pipeline_advise_policy(bool can_keep)
+{
+    return can_keep ? "on.bad.record=keep (or set-aside, with a dead-letter topic)"
+                    : "on.bad.record=set-aside";
+}
+
+const struct rows *pipeline_shape(const struct pipeline *pipeline)
+{
+    static const struct rows NONE = {0};
+
+    return pipeline->sql != NULL ? user_sql_shape(pipeline->sql) : &NONE;
+}
+
+/* ---- a batch ---- */
+
+char *pipeline_default_topic(const struct config *config)
+{
+    const char *only = config_inputs_only(config);
+
+    if (only == NULL && strstr(config->output_topic, "{topic}") != NULL) {
+        return NULL;
+    }
+    return config_topic_name(config->output_topic, only == NULL ? "" : only);
+}
+
+struct bytes pipeline_name_input(struct bytes headers, const char *topic, int32_t partition,
+                                 int64_t offset)
+{
+    struct provenance origin = {.partition = partition, .offset = offset};
+    char text[PROVENANCE_TEXT_SIZE];
+    struct buffer block = {0};
+
+    memcpy(origin.topic, topic, strlen(topic));
+    buffer_put(&block, headers.at, headers.size < 0 ? 0 : (size_t)headers.size);
+    packed_headers_add(
+        &block, (struct bytes){.at = INPUT_HEADER, .size = sizeof(INPUT_HEADER) - 1},
+        (struct bytes){.at = text, .size = (int64_t)provenance_write_input(&origin, text)});
+    return (struct bytes){.at = block.at, .size = (int64_t)block.size};
+}
+
+/* A record that is set aside goes to its dead-letter topic as it is, with the reason. A sample's
+ * record shows what the pipeline saw, also with on.bad.record = keep. */
+static void add_error_records(const struct batch_run *run)
+{
+    const struct batch *batch = run->batch;
+
+    for (size_t i = 0; i < run->aside_count; i++) {
+        const struct input_record *input = &run->records->items[run->asides[i].record];
+        const struct range *range = &batch->ranges[input->range];
+        const struct definition_input *from = &batch->definition.inputs[range->input];
+        const struct raw_bytes raw = records_raw(run->records, input);
+        struct outbox_record record = {
+            .key = batch_run_is_sample(run) ? input->key : raw.key,
+            .value = batch_run_is_sample(run) ? input->value : raw.value,
+            .headers =
+                pipeline_name_input(input->headers, from->topic, range->partition, input->offset),
+            .timestamp_ms = input->timestamp_ms,
+            .offset = input->offset,
+            .range = input->range,
+            .topic =
+                outbox_topic(run->outbox, definition_error_topic(&batch->definition, range->input)),
+            .partition = range->partition,
+            .same = OUTBOX_KEY | OUTBOX_VALUE,
+            .reason = run->asides[i].reason,
+        };
+
+        outbox_add(run->outbox, &record);
+        free((void *)(uintptr_t)record.headers.at);
+    }
+}
+
+/* Checks in the SQL set such records aside as "not JSON", which doesn't tell the cause. */
+static void warn_of_framing(const struct batch_run *run)
+{
+    static bool is_said;
+
+    for (size_t i = run->forced; !is_said && i < run->aside_count; i++) {
+        const struct input_record *input = &run->records->items[run->asides[i].record];
+
+        if (input->raw == 0 && input->value.size > 0 &&
+            framing_is_likely(input->value.at, (size_t)input->value.size)) {
+            char *name = bad_records_name(run, run->asides[i].record);
+
+            log_warning("the SQL sets %s aside, whose value begins with a schema registry's id: "
+                        "value.format = registry reads it",
+                        name);
+            free(name);
+            is_said = true;
+        }
+    }
+}
+
+bool pipeline_process(struct pipeline *pipeline, struct batch_run *run, struct err *err)
+{
+    return pipeline->table != NULL ? output_table_run(pipeline->table, run, err)
+                                   : user_sql_run(pipeline->sql, run, err);
+}
+
+bool pipeline_run(const struct config *config, struct ledger *ledger, struct pipeline *pipeline,
+                  struct batch_run *run, struct err *err)
+{
+    run->can_keep = pipeline_can_keep(config, pipeline);
+    if (!bad_records_leave_unreadable(config, ledger, run, err) ||
+        !pipeline_process(pipeline, run, err)) {
+        return false;
+    }
+    if (run->outcome != RUN_DONE) {
+        return true;
+    }
+    if (!table_check_run(ledger, pipeline->table, run, err) ||
+        !ledger_warnings(ledger, run->batch->number, run->time_ms, err)) {
+        return false;
+    }
+    warn_of_framing(run);
+    for (size_t i = 0; i < run->aside_count; i++) {
+        (void)records_make_whole(run->records, run->asides[i].record);
+    }
+    if (run->batch->definition.on_bad_record != ON_BAD_RECORD_KEEP || batch_run_is_sample(run)) {
+        add_error_records(run);
+    }
+    return true;
+}

@@ -1,0 +1,104 @@
+/* A batch on its way to its outbox, as the files stage….c see it. Nobody else includes this. Main
+ * thread. */
+#ifndef STAGE_INTERNAL_H
+#define STAGE_INTERNAL_H
+
+#include "job/core/job_internal.h"
+
+struct staging {
+    struct job *job;
+    bool is_idle;       /* pipeline.idle.ms: the SQL runs though there is nothing to read */
+    bool is_read_ahead; /* job->ahead has the batch's first records */
+    bool is_loaded;     /* the input is in memory, and the plan ends where it does */
+    bool runs_pipeline; /* false if the ranges have only transaction markers */
+    struct batch_run run;
+    struct strlist unknown; /* output topics that rows name and the job doesn't know */
+    char *default_topic;
+    int32_t *partitions; /* of each input */
+    uint32_t turn;       /* of the next row without a key; another one in each batch */
+    struct retry *retry; /* the records were set aside earlier; NULL = they are the inputs' */
+
+    bool *reached; /* for each output known when the pipeline ran: a row goes there */
+    size_t reached_count;
+    void *packed; /* the outbox as the ledger keeps it */
+    size_t packed_size;
+
+    /* Beside the batch's ranges. */
+    struct ledger_input *inputs;
+    int64_t *input_records;
+    int32_t *epochs; /* leader epoch of the last record */
+};
+
+/* job->active has its plan. stage_batch frees the result. */
+struct staging *staging_new(struct job *job);
+
+/* Takes the tick, and makes `batch` the batch under way, with today's definition. The caller has
+ * set only its ranges and its limit. Its staging needn't read anything. */
+void staging_plan(struct job *job, struct batch *batch);
+
+/* How many partitions each input has; the caller frees the array. */
+int32_t *stage_count_partitions(const struct job *job, const struct definition *definition);
+
+/* ---- stage_input.c ---- */
+
+/* How the job's batches are read. It has no records and no patience yet. */
+struct batch_loader stage_loader(const struct job *job);
+
+/* Reads the batch's records into job->active. The plan may become shorter. */
+MUST_CHECK bool staging_load(struct staging *staging, struct err *err);
+
+/* Notes how many records the batch has, and each of its ranges. */
+void staging_count_records(struct staging *staging);
+
+/* `ends`: as output_table_batch_ends gives them. The next batch reads the rest again. */
+void staging_cut_before(struct staging *staging, const size_t *ends);
+
+/* ---- stage_memory.c ---- */
+
+/* The size of SQLite's cache; 0 = the ledger's own is enough. */
+int64_t stage_cache_bytes(const struct job *job);
+
+/* For the next batch's run. */
+int64_t stage_sort_bytes(const struct job *job);
+
+/* The most that the batch which is read next may take; 0 = no limit. */
+int64_t stage_batch_bytes(const struct job *job);
+
+/* Before a batch is read. A large one needs the cache's memory to sort its records. */
+void stage_make_room(struct job *job);
+
+/* The pipeline's run is committed: decides whether the next batch is a large one. */
+void stage_size_next(struct job *job);
+
+/* ---- stage_retry.c ---- */
+
+/* The ranges that its records came from. */
+const struct batch *retry_batch(const struct retry *retry);
+
+/* After RUN_NEEDS_LATER_EVENTS: reads the events that came after the retried ones. */
+MUST_CHECK bool retry_read_later(struct staging *staging, struct err *err);
+
+/* The batch is staged: logs what it has left out. Accepts NULL. */
+void retry_tell(const struct retry *retry);
+
+/* [txn] The records are done. */
+MUST_CHECK bool retry_store(const struct staging *staging, struct err *err);
+void retry_free(struct retry *retry); /* accepts NULL */
+
+/* ---- stage_outputs.c ---- */
+
+/* [txn] Finds each row's output. The topics that rows have named so far are in the definition.
+ * False with `unknown` filled: rows name others. */
+MUST_CHECK bool staging_find_outputs(struct staging *staging, struct err *err);
+
+/* Rows name these output topics, which aren't known yet. topics_refresh takes them up. */
+void staging_name_topics(struct topics *topics, const struct strlist *names);
+
+/* The brokers tell about the unknown topics, and their partitions are looked through as at a start.
+ */
+MUST_CHECK bool staging_learn_topics(struct staging *staging, struct err *err);
+
+/* Tells the outputs whether rows go there. */
+void staging_note_reached(const struct staging *staging);
+
+#endif

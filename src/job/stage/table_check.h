@@ -1,0 +1,14 @@
+/* What follows a run of output.table. Main thread. */
+#ifndef TABLE_CHECK_H
+#define TABLE_CHECK_H
+
+#include "config/config.h"
+#include "job/tables/output_table.h"
+
+/* [txn] The run has gone well: warns of what looks wrong, and stores what it has learned.
+ * ERR_DECISION: it has set aside a record that doesn't fit the table, on.bad.record is stop, and no
+ * person has given that record up. Accepts NULL as table. */
+MUST_CHECK bool table_check_run(struct ledger *ledger, struct output_table *table,
+                                struct batch_run *run, struct err *err);
+
+#endif

@@ -1,0 +1,568 @@
+/* One run of output.table over a batch's records.
+ *
+ *     each record, in change_order() ────► a change ─► a row ─► the ledger's table, or the outbox
+ *                                              │          └ it doesn't fit: it is set aside
+ *                                              └ its table or a column is missing: the run fails,
+ *                                                after noting the columns that all records need
+ *
+ * The run also fails if a column is too narrow (table/ddl/alter.h). */
+#include "job/tables/output_table_internal.h"
+
+#include "base/clock.h"
+#include "base/log.h"
+#include "table/change/change_order.h"
+#include "config/config_list.h"
+#include "table/ddl/append.h"
+#include "table/def/table_form.h"
+#include "table/row/headers.h"
+#include "table/row/jdbc.h"
+#include "table/row/later_events.h"
+#include "table/target/near_miss.h"
+
+#include <yyjson.h>
+
+/* ---- a record ---- */
+
+static struct topic_target *table_run_topic(const struct table_run *table_run, size_t record)
+{
+    const struct batch_run *run = table_run->run;
+
+    return table_run->inputs[run->batch->ranges[run->records->items[record].range].input];
+}
+
+struct target *table_run_target(const struct table_run *table_run, size_t record)
+{
+    return table_run_topic(table_run, record)->target;
+}
+
+/* True: only one partition fills the record's table. For a sample (--try) only the partitions that
+ * the sample names count. */
+static bool table_run_has_one_partition(const struct table_run *table_run, size_t record)
+{
+    const struct batch_run *run = table_run->run;
+    uint32_t input = run->batch->ranges[run->records->items[record].range].input;
+    size_t ranges = 0;
+
+    if (table_run_target(table_run, record)->topics.count > 1) {
+        return false;
+    }
+    if (run->partitions != NULL) {
+        return run->partitions[input] == 1;
+    }
+    for (size_t i = 0; i < run->batch->range_count; i++) {
+        ranges += run->batch->ranges[i].input == input ? 1 : 0;
+    }
+    return ranges == 1;
+}
+
+bool table_run_make_row(struct table_run *table_run, struct change *change, size_t record,
+                        bool is_matched)
+{
+    const struct topic_target *topic = table_run_topic(table_run, record);
+    const struct row_source source = {
+        .settings = &table_run->targets->config->table,
+        .partitioned_key = table_run->targets->partitioned_key,
+        .is_one_topic = topic->target->topics.count <= 1,
+        .is_one_partition = table_run_has_one_partition(table_run, record),
+        .is_retry = table_run->run->is_retry,
+        .table = &topic->drift.source,
+        /* Pairs aren't known before the sort: assume that this record has one. */
+        .is_paired = table_run->order == NULL ||
+                     (table_run->is_paired != NULL && table_run->is_paired[record]),
+        .may_alter =
+            table_run->targets->config->table.alter_columns && !topic->target->alter.was_refused,
+        .is_matched = is_matched,
+    };
+
+    return row_make(&table_run->row, topic->target->def, &source, change);
+}
+
+void table_run_read(const struct table_run *table_run, struct change *change, size_t record)
+{
+    const struct topic_target *topic = table_run_topic(table_run, record);
+
+    if (topic->target->def != NULL) {
+        topic->target->def->map = topic->map;
+    }
+    change_read(change, target_schemas(topic->target), table_run->run->batch,
+                table_run->run->records, record);
+    if (table_run->targets->config->table.rules == TABLE_RULES_JDBC) {
+        jdbc_rewrite_delete(change, topic->target->def, &table_run->targets->config->table);
+    }
+    append_read_event(change, &table_run->targets->config->table);
+}
+
+static bool table_run_set_aside(struct table_run *table_run, size_t record, const char *reason,
+                                struct err *err)
+{
+    struct batch_run *run = table_run->run;
+    struct input_record *input = &run->records->items[record];
+    const char *topic =
+        definition_error_topic(&run->batch->definition, run->batch->ranges[input->range].input);
+    const char *why = config_topic_fault(topic, &run->batch->definition, run->two_clusters);
+
+    if (topic[0] != '\0' && why != NULL) {
+        return err_set(err, ERR_DECISION, 0, "output.table: the dead-letter topic '%s' %s", topic,
+                       why);
+    }
+    input->fate = RECORD_SET_ASIDE;
+    batch_run_add_aside(run, record, reason);
+    return true;
+}
+
+/* ---- missing tables and columns ---- */
+
+/* After row_make, with output.create.columns: notes a new column for each field that has none. */
+static void table_run_note_extras(struct table_run *table_run, struct target *target,
+                                  const struct change *change)
+{
+    const struct row *row = &table_run->row;
+    const struct table_settings *settings = &table_run->targets->config->table;
+
+    if (settings->deletes == TABLE_DELETES_MARK && target->def->parts[FROM_DELETED] == NULL) {
+        /* target_check has found that the column may be added. */
+        (void)ddl_add_deleted(&target->ddl, target->def, target->def->dialect, settings);
+        table_run->needs_ddl = target->needs_ddl = true;
+    }
+    if (headers_need_column(target->def, settings)) { /* the same */
+        (void)ddl_add_part(&target->ddl, target->def, target->def->dialect, FROM_HEADERS);
+        table_run->needs_ddl = target->needs_ddl = true;
+    }
+    if (settings->create_columns && append_add_columns(&target->ddl, target->def, change)) {
+        table_run->needs_ddl = target->needs_ddl = true;
+    }
+    if (!settings->create_columns || (target->def->form & FORM_KEEPS_ENVELOPE)) {
+        return;
+    }
+    for (size_t i = 0; change->row.json != NULL && i < row->extra_count; i++) {
+        /* The record may be refused for its capitals. Then the user renames the column. */
+        if ((row->fault[0] == '\0' ||
+             table_def_column_alike(
+                 target->def, field_map_column_name(target->def->map,
+                                                    change_json_name(row->extras[i]))) == NULL) &&
+            ddl_add_field(&target->ddl, target->def, change, row->extras[i])) {
+            table_run->needs_ddl = target->needs_ddl = true;
+        }
+    }
+}
+
+/* The table is missing: notes the columns that this record needs. As long as no column is known, a
+ * delete is skipped, and a record without fields is set aside. */
+static bool table_run_note_missing(struct table_run *table_run, struct target *target,
+                                   const struct change *change, size_t record, struct err *err)
+{
+    const struct config *config = table_run->targets->config;
+    const struct dialect *dialect = table_run->targets->dialect;
+    struct field_map *map = table_run_topic(table_run, record)->map;
+    const char *missing;
+
+    /* The primary key would be the text kafka_key, in which PostgreSQL refuses a zero byte. */
+    if (config->table.create_tables && config->table.key == TABLE_KEY_KEY && !dialect->is_ledger &&
+        (map == NULL || map->key_fields.count == 0) && change_writes_row(change) &&
+        change->key.text.size > 0 && change->key.text.at[0] == '\0') {
+        return table_run_set_aside(
+            table_run, record,
+            "key: begins like a schema registry's id or a binary number: set key.format", err);
+    }
+    if (!append_check_format(config, change, err)) {
+        return false;
+    }
+    missing = ddl_add_change(&target->ddl, dialect, map, &config->table, change);
+    if (ddl_has_columns(&target->ddl) || !config->table.create_tables) {
+        table_run->needs_ddl = target->needs_ddl = true;
+        return true;
+    }
+    if (!change_writes_row(change)) {
+        return true;
+    }
+    if (!row_refuse_schema_id(&table_run->row, &change->row, "value")) {
+        row_refuse(&table_run->row, missing != NULL ? missing : "value",
+                   missing != NULL
+                       ? "missing"
+                       : "no JSON object with fields, of which a table could be created");
+    }
+    return table_run_set_aside(table_run, record, table_run->row.fault, err);
+}
+
+/* ---- a key that has gained fields ---- */
+
+/* Events with the old key need the old primary key to find their rows. So the batch ends before the
+ * first event with the new key, but keeps those with the old one that other partitions still have.
+ * True: the record is that event, or comes after it. */
+static bool table_run_ends_before(struct table_run *table_run, const struct change *change,
+                                  size_t record)
+{
+    const struct batch_run *run = table_run->run;
+    struct topic_target *topic = table_run_topic(table_run, record);
+    struct target *target = topic->target;
+    uint32_t range = run->records->items[record].range;
+    bool has_gained = target->def != NULL &&
+                      alter_check_key(&target->alter, target->def, change, &topic->drift.source);
+
+    if (table_run->rekeyed == NULL && has_gained) {
+        table_run->rekeyed = target;
+        table_run->rekeyed_record = record;
+        table_run->ends = mem_array(run->batch->range_count, sizeof(*table_run->ends));
+        for (size_t i = 0; i < run->batch->range_count; i++) {
+            table_run->ends[i] = SIZE_MAX;
+        }
+    }
+    if (table_run->rekeyed == NULL ||
+        (target == table_run->rekeyed && !has_gained && table_run->ends[range] == SIZE_MAX)) {
+        target->run_records++;
+    } else if (table_run->ends[range] == SIZE_MAX) {
+        table_run->ends[range] = record;
+    }
+    return table_run->rekeyed != NULL;
+}
+
+/* The key changes at once if the table has no older event in the batch. A retry and a sample can't
+ * end earlier. */
+static void table_run_rekey(struct table_run *table_run)
+{
+    struct target *target = table_run->rekeyed;
+    struct change change;
+
+    table_run->needs_ddl = true;
+    if (target->run_records > 0 && !table_run->run->is_retry &&
+        !batch_run_is_sample(table_run->run)) {
+        return;
+    }
+    table_run_read(table_run, &change, table_run->rekeyed_record);
+    alter_add_key(&target->alter, target->def, &change);
+    change_deinit(&change);
+    target->needs_ddl = true;
+    free(table_run->ends);
+    table_run->ends = NULL;
+}
+
+/* ---- all records ---- */
+
+static bool table_run_write(struct table_run *table_run, struct target *target, size_t record,
+                            struct err *err)
+{
+    struct batch_run *run = table_run->run;
+    struct input_record *input = &run->records->items[record];
+    const struct range *range = &run->batch->ranges[input->range];
+    bool is_one_partition = table_run_has_one_partition(table_run, record);
+
+    if (table_run->row.op == ROW_SKIP) {
+        return true;
+    }
+    if (target->def->dialect->is_ledger) {
+        sqlite_table_pad_times(table_run->sqlite, table_run_topic(table_run, record),
+                               &table_run->row);
+        return sqlite_table_add(table_run->sqlite, target, input, &table_run->row, is_one_partition,
+                                err);
+    }
+    fk_order_add(&table_run->fk_order, target, &table_run->row,
+                 &(struct rows_origin){
+                     .input = range->input, .partition = range->partition, .offset = input->offset},
+                 is_one_partition);
+    return run->memory_max == 0 || table_run->fk_order.size <= (size_t)run->memory_max ||
+           err_set(err, ERR_DECISION, 0, "output.table: " BATCH_RUN_NEEDS_MEMORY);
+}
+
+/* False: the retried record is refused. Only its topic tells that a tombstone is Debezium's. */
+static bool table_run_judge_retried(struct table_run *table_run, const struct change *change,
+                                    size_t at)
+{
+    const size_t record = table_run->order[at];
+    const struct topic_target *topic = table_run_topic(table_run, record);
+    const bool is_paired =
+        table_run->is_paired != NULL && table_run->is_paired[record] && at + 1 < table_run->count;
+
+    if (change->is_debezium || drift_is_known(&topic->drift)) {
+        later_events_judge(table_run->run->later, record,
+                           is_paired ? table_run->order[at + 1] : SIZE_MAX, topic->target->def,
+                           &table_run->targets->config->table, &table_run->row);
+    } else {
+        later_events_judge_plain(table_run->run->later, record, topic->target->def,
+                                 &table_run->row);
+    }
+    return table_run->row.fault[0] == '\0';
+}
+
+/* Writes the record's row, or sets the record aside. Once DDL is needed the run will be rolled
+ * back, so later records only add their missing columns. */
+static bool table_run_take(struct table_run *table_run, struct change *change, size_t at,
+                           struct err *err)
+{
+    size_t record = table_run->order[at];
+    struct target *target = table_run_target(table_run, record);
+    struct row *row = &table_run->row;
+    const struct table_settings *settings = &table_run->targets->config->table;
+    struct topic_target *topic = table_run_topic(table_run, record);
+    bool is_usual = target->def != NULL && row_match_usual(row, target->def, change);
+    bool fits;
+
+    if (!is_usual && !target_takes_form(target, settings, change, row)) {
+        return table_run_set_aside(table_run, record, row->fault, err);
+    }
+    if (target->def != NULL && settings->types == TABLE_TYPES_DEBEZIUM) {
+        change->is_debezium = true;
+    }
+    drift_observe(&topic->drift, change, settings->create_columns ? target->def : NULL);
+    if (table_run_ends_before(table_run, change, record)) {
+        return true;
+    }
+    if (target->def == NULL) {
+        return table_run_note_missing(table_run, target, change, record, err);
+    }
+
+    alter_check_types(&target->alter, target->def, change, &topic->drift.source);
+    fits = table_run_make_row(table_run, change, record, is_usual);
+    if (!append_check_schema_column(target->def, err)) {
+        return false;
+    }
+    if (row->has_misfit) {
+        alter_check_misfits(&target->alter, target->def, row);
+    }
+    if (fits) {
+        alter_check_values(&target->alter, target->def, change, row);
+        output_table_check_topics(table_run->targets, topic, row);
+        output_table_follow_repeats(table_run->run, &table_run->tombstones, topic, change, row);
+    }
+
+    if (!batch_run_is_sample(table_run->run) && near_miss_find(table_run->targets, target, row)) {
+        table_run->needs_ddl = target->needs_ddl = true;
+    }
+    if (target->alter.is_due) {
+        table_run->needs_ddl = target->needs_ddl = true;
+    }
+    table_run_note_extras(table_run, target, change);
+    if (table_run->needs_ddl) {
+        return true;
+    }
+
+    if (fits && table_run->run->later != NULL) {
+        fits = table_run_judge_retried(table_run, change, at);
+    }
+    if (fits && !table_run_write(table_run, target, record, err)) {
+        return false;
+    }
+    if (row->fault[0] != '\0') {
+        alter_warn(&target->alter, target->def, true);
+        return table_run_set_aside(table_run, record, row->fault, err);
+    }
+    target_warnings_row(target, settings, change, row, record);
+    event_types_observe(&topic->types, target->def, change, row);
+    if (!is_usual && target->run_records == 1 && !target_may_be_envelope(change->row.json)) {
+        row_keep_usual(row, target->def, change);
+    }
+    return true;
+}
+
+/* The record may fit once its table is altered. */
+static bool table_run_may_alter(const struct table_run *table_run, const struct change *change)
+{
+    return table_run->targets->config->table.alter_columns && change->is_debezium;
+}
+
+/* A record that doesn't fit must not affect the order of the others. In change_order it would, if
+ * its timestamp is later than that of the next record in its partition. So such records are tried
+ * first, and set aside before the sorting. */
+static bool table_run_prefilter(struct table_run *table_run, struct err *err)
+{
+    const struct batch_run *run = table_run->run;
+    const struct input_record *items = run->records->items;
+    const struct input_record *next = NULL;
+    bool ok = true;
+
+    if (run->first == run->limit || items[run->first].range == items[run->limit - 1].range) {
+        return true;
+    }
+    for (size_t i = run->limit; ok && i-- > run->first;) {
+        struct change change;
+
+        if (items[i].fate == RECORD_IN_BATCH && next != NULL && next->range == items[i].range &&
+            next->timestamp_ms < items[i].timestamp_ms &&
+            table_run_target(table_run, i)->def != NULL) {
+            table_run_read(table_run, &change, i);
+            if (!table_run_may_alter(table_run, &change) &&
+                !table_run_make_row(table_run, &change, i, false)) {
+                ok = table_run_set_aside(table_run, i, table_run->row.fault, err);
+            }
+            change_deinit(&change);
+        }
+        next = items[i].fate == RECORD_IN_BATCH ? &items[i] : next;
+    }
+    return ok;
+}
+
+static int aside_compare(const void *a, const void *b)
+{
+    size_t first = ((const struct batch_aside *)a)->record;
+    size_t second = ((const struct batch_aside *)b)->record;
+
+    return (first > second) - (first < second);
+}
+
+static void table_run_sort(struct table_run *table_run)
+{
+    const struct batch_run *run = table_run->run;
+    bool has_parents = false;
+
+    for (size_t i = 0; i < table_run->targets->count; i++) {
+        has_parents |= table_run->targets->items[i]->is_parent;
+    }
+    table_run->order = has_parents
+                           ? change_order_by_log(run, &table_run->count)
+                           : change_order(run->records, run->first, run->limit, &table_run->count);
+    table_run->is_paired = change_order_join_keys(run, table_run->order, table_run->count);
+}
+
+bool table_run_init(struct table_run *table_run, struct output_table *table, struct batch_run *run,
+                    struct err *err)
+{
+    const struct definition *definition = &run->batch->definition;
+    struct targets *targets = table->targets;
+    bool ok = true;
+
+    *table_run = (struct table_run){.sqlite = table->sqlite, .run = run, .targets = targets};
+    table_run->inputs = mem_array(definition->input_count, sizeof(*table_run->inputs));
+    for (size_t i = 0; i < definition->input_count; i++) {
+        table_run->inputs[i] = targets_find_topic(targets, definition->inputs[i].topic);
+    }
+    for (size_t i = 0; ok && table->sqlite != NULL && i < targets->count; i++) {
+        struct target *target = targets->items[i];
+
+        ok = (target->asked_ms > 0 || output_table_load(table, target, err)) &&
+             target_check(targets, target, err);
+    }
+    return ok;
+}
+
+void table_run_deinit(struct table_run *table_run)
+{
+    fk_order_finish(&table_run->fk_order);
+    rows_deinit(&table_run->rows);
+    row_deinit(&table_run->row);
+    free(table_run->tombstones.slots);
+    free(table_run->is_paired);
+    free(table_run->order);
+    free(table_run->inputs);
+    free(table_run->ends);
+}
+
+bool table_run_begin(struct output_table *table, struct batch_run *run, struct err *err)
+{
+    struct targets *targets = table->targets;
+    struct table_run *table_run = mem_zero(sizeof(*table_run));
+    bool ok = table_run_init(table_run, table, run, err) && output_table_load_sources(table, err);
+
+    table->run = table_run;
+    warnings_renew(clock_monotonic_ms());
+    for (size_t i = 0; i < targets->count; i++) {
+        target_begin_run(targets->items[i]);
+    }
+    targets_rank(targets);
+    fk_order_init(&table_run->fk_order, &table_run->rows, targets, run->is_retry);
+    if (!ok || !table_run_prefilter(table_run, err)) {
+        return false;
+    }
+    table_run_sort(table_run);
+    return true;
+}
+
+/* A batch is larger than the processor's cache, and its order jumps between partitions. With 20,000
+ * records of 48 partitions, making the rows takes 10 to 14% less CPU time; of 3, up to 4% less. */
+static PREFETCHES void table_run_prefetch(const struct table_run *table_run)
+{
+    const struct input_record *items = table_run->run->records->items;
+    const uint32_t *later = &table_run->order[table_run->taken];
+
+    if (table_run->taken + 2 * (size_t)RECORDS_AHEAD < table_run->count) {
+        bytes_prefetch((struct bytes){.at = (const char *)&items[later[2 * (size_t)RECORDS_AHEAD]],
+                                      .size = sizeof(*items)});
+        __builtin_prefetch(items[later[RECORDS_AHEAD]].key.at);
+        bytes_prefetch(items[later[RECORDS_AHEAD]].value);
+    }
+}
+
+bool table_run_take_some(struct table_run *table_run, size_t count_max, struct err *err)
+{
+    bool ok = true;
+
+    for (; ok && count_max > 0 && table_run->taken < table_run->count; count_max--) {
+        struct field_map *map = table_run_topic(table_run, table_run->order[table_run->taken])->map;
+        struct change change;
+
+        table_run_prefetch(table_run);
+        table_run_read(table_run, &change, table_run->order[table_run->taken]);
+        ok = table_run_take(table_run, &change, table_run->taken++, err) &&
+             (map == NULL || field_map_check_record(map, &change, err));
+        change_deinit(&change);
+    }
+    return ok;
+}
+
+/* Ends the run after its last record. */
+static enum run_outcome table_run_end(struct table_run *table_run, struct batch_run *run)
+{
+    const struct targets *targets = table_run->targets;
+
+    if (table_run->rekeyed != NULL) {
+        table_run_rekey(table_run);
+    }
+    /* The dead-letter topics get the records in the order of their offsets. */
+    if (run->aside_count > run->forced) {
+        qsort(run->asides + run->forced, run->aside_count - run->forced, sizeof(*run->asides),
+              aside_compare);
+    }
+    if (table_run->needs_ddl) {
+        return table_run->ends != NULL ? RUN_NEEDS_EARLIER_END : RUN_NEEDS_DDL;
+    }
+    if (run->later != NULL && run->later->is_due) {
+        return RUN_NEEDS_LATER_EVENTS;
+    }
+    fk_order_finish(&table_run->fk_order);
+    targets_warn_of_entries(table_run->targets);
+    targets_warn_of_cascades(table_run->targets);
+    run->outbox->rows = table_run->rows;
+    table_run->rows = (struct rows){0};
+    for (size_t i = 0; i < targets->count; i++) {
+        alter_warn(&targets->items[i]->alter, targets->items[i]->def, false);
+    }
+    return RUN_DONE;
+}
+
+void output_table_free_run(struct output_table *table)
+{
+    table_run_deinit(table->run);
+    free(table->run);
+    table->run = NULL;
+}
+
+bool output_table_run(struct output_table *table, struct batch_run *run, struct err *err)
+{
+    bool ok;
+
+    assert(table->run == NULL || table->run->run == NULL); /* output_table_finish was called */
+    if (table->run != NULL && table->run->taken != run->limit) {
+        output_table_drop(table); /* the batch has more records by now */
+    }
+    batch_run_begin(run, &(struct rows){0});
+    ok = table->run != NULL || table_run_begin(table, run, err);
+    if (ok && table->sqlite != NULL) {
+        ok = sqlite_tables_begin_run(table->sqlite, run, err) &&
+             table_run_take_some(table->run, SIZE_MAX, err) &&
+             (table->run->needs_ddl || sqlite_tables_flush(table->sqlite, err));
+        sqlite_tables_end_run(table->sqlite);
+    } else if (ok) {
+        ok = table_run_take_some(table->run, SIZE_MAX, err);
+    }
+    if (ok) {
+        run->outcome = table_run_end(table->run, run);
+    }
+    free(table->ends);
+    table->ends = table->run->ends;
+    table->run->ends = NULL;
+    output_table_free_run(table);
+    return ok;
+}
+
+const size_t *output_table_batch_ends(const struct output_table *table)
+{
+    return table->ends;
+}

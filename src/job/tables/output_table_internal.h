@@ -1,0 +1,85 @@
+/* What the files behind output_table.h share. Main thread. */
+#ifndef OUTPUT_TABLE_INTERNAL_H
+#define OUTPUT_TABLE_INTERNAL_H
+
+#include "job/tables/output_table.h"
+#include "sql/tables/sqlite_table.h"
+#include "table/target/fk_order.h"
+
+struct output_table {
+    struct ledger *ledger;
+    struct targets *targets;
+    struct sqlite_tables *sqlite; /* NULL = the tables are PostgreSQL's */
+    struct table_run *run;        /* between two calls: one of output_table_begin, or NULL */
+    size_t *ends;                 /* for output_table_batch_ends */
+};
+
+struct table_run {
+    struct sqlite_tables *sqlite; /* NULL = the rows are for PostgreSQL */
+    struct batch_run *run;
+    struct targets *targets;
+    struct topic_target **inputs; /* of each input topic */
+    struct row row;
+    struct rows rows; /* the outbox gets them at the run's end */
+    struct fk_order fk_order;
+    struct tombstones tombstones;
+    uint32_t *order;
+    size_t count;
+    size_t taken;    /* of `order` */
+    bool *is_paired; /* as change_order_join_keys gives it */
+    bool needs_ddl;  /* a table or a column is missing, or too narrow */
+
+    /* From the first event on whose key has gained fields: its table, and its record. */
+    struct target *rekeyed;
+    size_t rekeyed_record;
+    size_t *ends; /* as output_table_batch_ends gives them */
+};
+
+/* Finds each input topic's target, and loads the definitions of the ledger's tables. The caller has
+ * loaded PostgreSQL's before the run. table_run_deinit follows also after a failure. */
+MUST_CHECK bool table_run_init(struct table_run *table_run, struct output_table *table,
+                               struct batch_run *run, struct err *err);
+void table_run_deinit(struct table_run *table_run);
+
+/* `record` is an index of the run's records. change_deinit frees the change. */
+struct target *table_run_target(const struct table_run *table_run, size_t record);
+void table_run_read(const struct table_run *table_run, struct change *change, size_t record);
+
+/* row_make, into table_run->row. `is_matched`: row_match_usual has accepted the change. */
+bool table_run_make_row(struct table_run *table_run, struct change *change, size_t record,
+                        bool is_matched);
+
+/* Makes table->run, and does all that comes before the first record is taken. Also after a failure
+ * the caller frees the run. */
+MUST_CHECK bool table_run_begin(struct output_table *table, struct batch_run *run, struct err *err);
+MUST_CHECK bool table_run_take_some(struct table_run *table_run, size_t count_max, struct err *err);
+void output_table_free_run(struct output_table *table);
+
+/* Loads the target's definition from the ledger: from SQLite's catalog, or the stored copy of
+ * PostgreSQL's last answer. */
+MUST_CHECK bool output_table_load(struct output_table *table, struct target *target,
+                                  struct err *err);
+
+/* [txn] For tables of the ledger: stores the settings' mapping, unless it moves what is filled. */
+MUST_CHECK bool output_table_store_mapping(struct output_table *table, int64_t wall_ms,
+                                           struct err *err);
+
+/* Gives the target the statements that the ledger has for its definition. */
+MUST_CHECK bool output_table_load_alter(struct output_table *table, struct target *target,
+                                        struct err *err);
+
+/* Before a run: forgets the last run's signs, and what it has learned of the sources unless the
+ * ledger has committed that. */
+MUST_CHECK bool output_table_load_sources(struct output_table *table, struct err *err);
+
+/* After row_make: it is a sign of drift if change events of several topics share the row's key. */
+void output_table_check_topics(struct targets *targets, struct topic_target *topic,
+                               const struct row *row);
+
+/* After row_make: notes the event, warns of a repeat that may do harm, and sets the row's
+ * `delete_follows`. `tombstones` are the run's. */
+void output_table_follow_repeats(const struct batch_run *run, struct tombstones *tombstones,
+                                 struct topic_target *topic, const struct change *change,
+                                 struct row *row);
+
+#endif

@@ -1,0 +1,69 @@
+/* What the files behind sqlite_table.h share. Main thread. */
+#ifndef SQLITE_TABLE_INTERNAL_H
+#define SQLITE_TABLE_INTERNAL_H
+
+#include "sql/tables/sqlite_table.h"
+#include "sql/user_sql_internal.h"
+#include "table/def/soft_delete.h"
+
+enum table_statement {
+    TABLE_WRITE, /* an upsert, or without a key an insert */
+    TABLE_UPDATE,
+    TABLE_EXISTS,
+    TABLE_MOVE,     /* with kafka_deleted it copies the row */
+    TABLE_FREE_KEY, /* deletes the row with the new key, if there is a row to move */
+    TABLE_DELETE,
+    TABLE_TRUNCATE,
+    TABLE_STATEMENTS,
+};
+
+/* One table's statements. Each is prepared when it is first needed. */
+struct sqlite_table {
+    /* Their text depends on these three. */
+    const struct table_key *key;
+    bool is_retry;
+    bool spares_marked;
+    bool is_one_partition;
+
+    sqlite3_stmt *statements[TABLE_STATEMENTS];
+    unsigned lookups; /* of old rows in this run, for row_warn_of_reset */
+};
+
+/* The rows that wait in a run. Zero if it doesn't sort. */
+struct sqlite_sort {
+    bool *is_order_free; /* by target index */
+    struct buffer rows;
+    size_t count;
+};
+
+struct sqlite_tables {
+    struct user_sql *sql;
+    const struct targets *targets;
+    struct sqlite_table *items; /* by target index; grown on demand */
+    size_t count;
+    void *written; /* a tree of tsearch: names of the rows that this run of a retry has written */
+    struct sqlite_sort sort;
+};
+
+/* [txn] Before user_sql_enter_run. sqlite_sort_deinit drops the rows that still wait. */
+MUST_CHECK bool sqlite_sort_begin(struct sqlite_tables *tables, const struct batch_run *run,
+                                  struct err *err);
+void sqlite_sort_deinit(struct sqlite_sort *sort);
+
+/* As sqlite_table_add, but at once. */
+MUST_CHECK bool sqlite_table_write(struct sqlite_tables *tables, const struct target *target,
+                                   struct input_record *input, struct row *row,
+                                   bool is_one_partition, struct err *err);
+
+/* What the column kafka_deleted has in a deleted row, as SQL. */
+static inline const char *deleted_literal(const struct column *deleted)
+{
+    return soft_delete_is_text(deleted) ? "'true'" : "1";
+}
+
+/* After the truncate `row`: warns if the table still has rows of another topic. */
+MUST_CHECK bool sqlite_table_warn_of_spared(const struct sqlite_tables *tables,
+                                            struct table_def *def, const struct row *row,
+                                            struct err *err);
+
+#endif

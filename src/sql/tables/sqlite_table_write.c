@@ -1,0 +1,595 @@
+/* Rows go into a table of the ledger one by one, so constraints and triggers see each of them.
+ *
+ * All statements of a table with N columns have the same parameters:
+ *
+ *     ?1 … ?N         the cells
+ *     ?N+1            a letter for each cell: v a value or NULL, d the default, k unchanged
+ *     ?N+2 … ?2N+1    the new key of a row that moves
+ *     ?2N+2, ?2N+3    in a retry: has this run written the row with the key? With the new key? */
+#include "sql/tables/sqlite_table_internal.h"
+
+#include "base/strbuf.h"
+#include "table/def/table_form.h"
+#include "table/def/soft_delete.h"
+#include "table/row/version_guard.h"
+
+#include <search.h>
+
+enum { LOOKUPS_MAX = 100 }; /* in a run */
+
+struct sqlite_writer {
+    struct user_sql *sql;
+    const struct table_settings *settings;
+    struct table_def *def;
+    struct sqlite_table *table;
+    void **written;
+};
+
+void sqlite_table_forget(struct sqlite_tables *tables, const struct target *target)
+{
+    if (target->index >= tables->count) {
+        return;
+    }
+    for (size_t i = 0; i < TABLE_STATEMENTS; i++) {
+        sqlite3_finalize(tables->items[target->index].statements[i]);
+    }
+    tables->items[target->index] = (struct sqlite_table){0};
+}
+
+static struct sqlite_writer writer_begin(struct sqlite_tables *tables, const struct target *target,
+                                         const struct row *row, bool is_one_partition)
+{
+    struct user_sql *sql = tables->sql;
+    bool is_retry = sql->run != NULL && sql->run->is_retry;
+    struct sqlite_table *table;
+
+    if (target->index >= tables->count) {
+        tables->items = mem_grow(tables->items, target->index + 1, sizeof(*tables->items));
+        while (tables->count <= target->index) {
+            tables->items[tables->count++] = (struct sqlite_table){0};
+        }
+    }
+    table = &tables->items[target->index];
+    is_one_partition &= is_retry; /* only a retry's version guard uses it */
+    if (table->key != row->key || table->spares_marked != row->spares_marked ||
+        table->is_retry != is_retry || table->is_one_partition != is_one_partition) {
+        sqlite_table_forget(tables, target);
+        *table = (struct sqlite_table){.key = row->key,
+                                       .is_retry = is_retry,
+                                       .spares_marked = row->spares_marked,
+                                       .is_one_partition = is_one_partition};
+    }
+    return (struct sqlite_writer){.sql = sql,
+                                  .settings = &tables->targets->config->table,
+                                  .def = target->def,
+                                  .table = table,
+                                  .written = &tables->written};
+}
+
+/* ---- the statements ---- */
+
+/* The lists that the statements are built from. Each column adds to those that concern it. */
+struct lists {
+    struct buffer names, values, keys, same_key, new_key, has_new_key;
+    struct buffer excluded, updates, equal, parts, deleted, filled, copied;
+};
+
+static void lists_add_value(struct lists *lists, const struct column *column, size_t at,
+                            size_t flags)
+{
+    const char *name = column->sql_name;
+    const char *default_expr = column->default_expr != NULL ? column->default_expr : "NULL";
+
+    strbuf_list(&lists->excluded, ", ", "%s = excluded.%s", name, name);
+    strbuf_list(&lists->updates, ", ",
+                "%s = CASE substr(?%zu, %zu, 1) WHEN 'v' THEN ?%zu WHEN 'd' THEN (%s) ELSE %s END",
+                name, flags, at, at, default_expr, name);
+    if (column->source == FROM_FIELD) {
+        strbuf_list(&lists->equal, " AND ", "(substr(?%zu, %zu, 1) = 'k' OR %s IS ?%zu)", flags, at,
+                    name, at);
+    } else if (column->source < FROM_KEY || column->source == FROM_DELETED) {
+        strbuf_list(&lists->deleted, ", ", "%s = ?%zu", name, at);
+    }
+}
+
+static void lists_init(struct lists *lists, const struct sqlite_writer *writer, const char *version)
+{
+    const struct table_def *def = writer->def;
+    size_t flags = def->count + 1;
+
+    *lists = (struct lists){0};
+    for (size_t i = 0, at = 1; i < def->count; i++, at++) {
+        const struct column *column = &def->columns[i];
+        const char *name = column->sql_name;
+
+        strbuf_list(&lists->filled, ", ", "ifnull(1 + (length(CAST(%s AS BLOB)) >= %d), 0)", name,
+                    ROW_LARGE_BYTES);
+        if (column->generation == GENERATED_STORED) {
+            continue;
+        }
+        strbuf_list(&lists->names, ", ", "%s", name);
+        if (column->default_expr != NULL) {
+            strbuf_list(&lists->values, ", ", "iif(substr(?%zu, %zu, 1) = 'v', ?%zu, (%s))", flags,
+                        at, at, column->default_expr);
+        } else {
+            strbuf_list(&lists->values, ", ", "?%zu", at);
+        }
+        if (column->source != FROM_FIELD ||
+            (version != NULL && strcmp(version, column->name) == 0)) {
+            strbuf_list(&lists->parts, ", ", "?%zu AS %s", at, name);
+        }
+        if (table_key_has(writer->table->key, i) ||
+            (column->source != FROM_FIELD && column->source != FROM_VALUE &&
+             column->source != FROM_HEADERS)) {
+            strbuf_list(&lists->copied, ", ", "?%zu", flags + at);
+        } else {
+            strbuf_list(&lists->copied, ", ", "%s", name);
+        }
+        if (table_key_has(writer->table->key, i)) {
+            strbuf_list(&lists->keys, ", ", "%s", name);
+            strbuf_list(&lists->same_key, " AND ", "%s = ?%zu", name, at);
+            strbuf_list(&lists->new_key, ", ", "%s = ?%zu", name, flags + at);
+            strbuf_list(&lists->has_new_key, " AND ", "%s = ?%zu", name, flags + at);
+        } else {
+            lists_add_value(lists, column, at, flags);
+        }
+    }
+}
+
+static void lists_deinit(struct lists *lists)
+{
+    struct buffer *all[] = {
+        &lists->names,       &lists->values,   &lists->keys,    &lists->same_key, &lists->new_key,
+        &lists->has_new_key, &lists->excluded, &lists->updates, &lists->equal,    &lists->parts,
+        &lists->deleted,     &lists->filled,   &lists->copied};
+
+    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+        buffer_deinit(all[i]);
+    }
+}
+
+/* Appends the version guard's condition, and frees it. Accepts NULL. */
+static void statement_add_guard(struct buffer *text, const struct lists *lists, char *condition)
+{
+    if (condition != NULL) {
+        strbuf_add(text, " AND (SELECT %s FROM (SELECT %s) s)", condition, lists->parts.at);
+    }
+    free(condition);
+}
+
+static void statement_write(struct buffer *text, const struct sqlite_writer *writer,
+                            const struct lists *lists, const struct version_guard *guard)
+{
+    char *condition = version_guard_for_write(guard, "excluded");
+
+    strbuf_add(text, "INSERT INTO %s AS t (%s) VALUES (%s)", writer->def->name, lists->names.at,
+               lists->values.at);
+    if (writer->table->key != NULL &&
+        (lists->excluded.size == 0 || writer->settings->upsert == TABLE_UPSERT_IGNORE)) {
+        strbuf_add(text, " ON CONFLICT (%s) DO NOTHING", lists->keys.at);
+    } else if (writer->table->key != NULL) {
+        strbuf_add(text, " ON CONFLICT (%s) DO UPDATE SET %s WHERE %s", lists->keys.at,
+                   lists->excluded.at, condition != NULL ? condition : "true");
+    }
+    free(condition);
+}
+
+/* With the column kafka_deleted, a delete is a soft delete: an UPDATE. */
+static void statement_delete(struct buffer *text, const struct sqlite_writer *writer,
+                             const struct lists *lists, const struct version_guard *guard,
+                             bool is_all)
+{
+    const char *table = writer->def->name;
+    const struct column *deleted = writer->def->parts[FROM_DELETED];
+    char *is_alive = deleted == NULL
+                         ? mem_text("true")
+                         : mem_print("%s IS NOT %s", deleted->sql_name, deleted_literal(deleted));
+
+    if (deleted != NULL) {
+        strbuf_add(text, "UPDATE %s AS t SET %s WHERE %s", table, lists->deleted.at, is_alive);
+    } else {
+        strbuf_add(text, "DELETE FROM %s AS t WHERE true", table);
+    }
+    if (!is_all && writer->table->key != NULL) {
+        strbuf_add(text, " AND %s", lists->same_key.at);
+    } else if (!is_all) {
+        strbuf_add(text, " AND _rowid_ = (SELECT _rowid_ FROM %s WHERE %s AND %s LIMIT 1)", table,
+                   is_alive, lists->equal.at);
+    } else {
+        statement_add_guard(text, lists, version_guard_for_truncate(guard, "s"));
+    }
+    statement_add_guard(text, lists, version_guard_for_delete(guard, "s"));
+    free(is_alive);
+}
+
+static void statement_move(struct buffer *text, const struct table_def *def,
+                           const struct lists *lists, const struct version_guard *guard)
+{
+    const struct column *deleted = def->parts[FROM_DELETED];
+
+    if (deleted == NULL) {
+        strbuf_add(
+            text, "UPDATE %s AS t SET %s WHERE %s AND NOT EXISTS (SELECT 1 FROM %s WHERE %s)",
+            def->name, lists->new_key.at, lists->same_key.at, def->name, lists->has_new_key.at);
+    } else {
+        strbuf_add(text, "INSERT INTO %s AS t (%s) SELECT %s FROM %s t WHERE %s AND %s IS NOT %s",
+                   def->name, lists->names.at, lists->copied.at, def->name, lists->same_key.at,
+                   deleted->sql_name, deleted_literal(deleted));
+    }
+    statement_add_guard(text, lists, version_guard_for_delete(guard, "s"));
+    if (deleted != NULL) {
+        char *is_own_row = mem_print("?%zu", 2 * def->count + 3);
+        struct version_guard of_new_key = *guard;
+        char *condition;
+
+        of_new_key.is_own_row = is_own_row;
+        condition = version_guard_for_delete(&of_new_key, "excluded");
+        strbuf_add(text, " ON CONFLICT (%s) DO UPDATE SET %s WHERE %s IS %s AND %s", lists->keys.at,
+                   lists->excluded.at, deleted->sql_name, deleted_literal(deleted),
+                   condition != NULL ? condition : "true");
+        free(condition);
+        free(is_own_row);
+    }
+}
+
+static char *statement_text(const struct sqlite_writer *writer, enum table_statement which)
+{
+    const struct table_def *def = writer->def;
+    const char *version = writer->settings->version;
+    char *is_own_row = mem_print("?%zu", 2 * def->count + 2);
+    struct version_guard guard = {.is_retry = writer->table->is_retry,
+                                  .spares_marked = writer->table->spares_marked,
+                                  .is_own_row = is_own_row,
+                                  .is_one_partition = writer->table->is_one_partition};
+    struct buffer text = {0};
+    struct lists lists;
+
+    memcpy(guard.parts, def->parts, sizeof(guard.parts));
+    guard.version = version == NULL ? NULL : table_def_column(def, version, strlen(version), 0);
+    lists_init(&lists, writer, version);
+    switch (which) {
+    case TABLE_WRITE:
+        statement_write(&text, writer, &lists, &guard);
+        break;
+    case TABLE_UPDATE:
+        strbuf_add(&text, "UPDATE %s AS t SET %s WHERE %s", def->name, lists.updates.at,
+                   lists.same_key.at);
+        statement_add_guard(&text, &lists, version_guard_for_write(&guard, "s"));
+        break;
+    case TABLE_EXISTS:
+        strbuf_add(&text, "SELECT %s FROM %s WHERE %s", lists.filled.at, def->name,
+                   lists.same_key.at);
+        break;
+    case TABLE_MOVE:
+        statement_move(&text, def, &lists, &guard);
+        break;
+    case TABLE_FREE_KEY:
+        strbuf_add(&text, "DELETE FROM %s WHERE %s AND EXISTS (SELECT 1 FROM %s WHERE %s)",
+                   def->name, lists.has_new_key.at, def->name, lists.same_key.at);
+        break;
+    case TABLE_DELETE:
+    case TABLE_TRUNCATE:
+    case TABLE_STATEMENTS:
+        statement_delete(&text, writer, &lists, &guard, which == TABLE_TRUNCATE);
+        break;
+    }
+    lists_deinit(&lists);
+    free(is_own_row);
+    return strbuf_take(&text);
+}
+
+/* NULL: `err` tells why not. */
+static sqlite3_stmt *writer_statement(const struct sqlite_writer *writer,
+                                      enum table_statement which, struct err *err)
+{
+    struct user_sql *sql = writer->sql;
+    sqlite3_stmt **statement = &writer->table->statements[which];
+    enum user_sql_phase phase = sql->phase;
+    char *text;
+
+    if (*statement != NULL) {
+        return *statement;
+    }
+    text = statement_text(writer, which);
+    sql->refusal[0] = '\0';
+    sql->phase = USER_SQL_RUNNING; /* the table's triggers are the user's */
+    if (sqlite3_prepare_v3(sql->ledger->db, text, -1, SQLITE_PREPARE_PERSISTENT, statement, NULL) !=
+        SQLITE_OK) {
+        user_sql_error(sql, ERR_SETTINGS, (struct sql_piece){0}, err);
+    }
+    sql->phase = phase;
+    free(text);
+    return *statement;
+}
+
+bool sqlite_table_prepare(struct sqlite_tables *tables, const struct target *target,
+                          struct err *err)
+{
+    const struct table_key *key = row_usual_key(target->def, &tables->targets->config->table);
+    struct sqlite_writer writer = writer_begin(tables, target, &(struct row){.key = key}, false);
+
+    return writer_statement(&writer, TABLE_WRITE, err) != NULL &&
+           (key == NULL || writer_statement(&writer, TABLE_DELETE, err) != NULL);
+}
+
+/* ---- running them ---- */
+
+/* A whole number beyond 64 bits keeps its digits as a text. */
+static void bind_number(sqlite3_stmt *statement, int at, struct bytes digits)
+{
+    int64_t integer;
+
+    if (strpbrk(digits.at, ".eE") != NULL) {
+        sqlite3_bind_double(statement, at, strtod(digits.at, NULL));
+    } else if (cell_read_integer(digits, &integer)) {
+        sqlite3_bind_int64(statement, at, integer);
+    } else {
+        sqlite3_bind_text64(statement, at, digits.at, (sqlite3_uint64)digits.size, SQLITE_STATIC,
+                            SQLITE_UTF8);
+    }
+}
+
+static void bind_cell(sqlite3_stmt *statement, int at, const struct table_def *def,
+                      const struct column *column, const struct cell *cell)
+{
+    sqlite3_uint64 size = (sqlite3_uint64)cell->text.size;
+    bool keeps_digits = column->kind == COLUMN_TEXT && !(def->form & FORM_SHORT_NUMBERS);
+
+    if (!cell_has_value(cell)) {
+        sqlite3_bind_null(statement, at);
+    } else if (cell->kind == CELL_BYTES) {
+        sqlite3_bind_blob64(statement, at, cell->text.at, size, SQLITE_STATIC);
+    } else if (cell->kind == CELL_TEXT || keeps_digits) {
+        sqlite3_bind_text64(statement, at, cell->text.at, size, SQLITE_STATIC, SQLITE_UTF8);
+    } else if (cell->kind == CELL_BOOLEAN) {
+        sqlite3_bind_int(statement, at, cell->text.at[0] == 't');
+    } else {
+        bind_number(statement, at, cell->text);
+    }
+}
+
+/* `others` may be NULL. */
+static void writer_bind(const struct sqlite_writer *writer, sqlite3_stmt *statement,
+                        const struct cell *cells, const struct cell *others)
+{
+    static const char LETTERS[] = {
+        [CELL_ABSENT] = 'k',  [CELL_NULL] = 'v', [CELL_DEFAULT] = 'd',
+        [CELL_MISSING] = 'd', [CELL_KEPT] = 'k', [CELL_UNAVAILABLE] = 'k'};
+    const struct table_def *def = writer->def;
+    int count = (int)def->count;
+    int used = sqlite3_bind_parameter_count(statement);
+    char *flags = used > count ? mem_zero(def->count + 1) : NULL;
+
+    for (int i = 0; i < count; i++) {
+        if (i < used) {
+            bind_cell(statement, i + 1, def, &def->columns[i], &cells[i]);
+        }
+        if (others != NULL && count + 1 + i < used) {
+            bind_cell(statement, count + 2 + i, def, &def->columns[i], &others[i]);
+        }
+        if (flags != NULL) {
+            flags[i] = (char)(cell_has_value(&cells[i]) ? 'v' : LETTERS[cells[i].kind]);
+        }
+    }
+    if (flags != NULL) {
+        sqlite3_bind_text(statement, count + 1, flags, count, free);
+    }
+}
+
+/* The row's name in the tree `written`. NULL: nobody needs it. `cells` may be NULL. */
+static char *writer_row_name(const struct sqlite_writer *writer, const struct cell *cells)
+{
+    struct buffer name = {0};
+
+    if (!writer->table->is_retry || writer->table->key == NULL || cells == NULL) {
+        return NULL;
+    }
+    strbuf_add(&name, "%s", writer->def->name);
+    for (size_t i = 0; i < writer->def->count; i++) {
+        if (table_key_has(writer->table->key, i) && cell_has_value(&cells[i])) {
+            strbuf_add(&name, " %zu:", i);
+            for (int64_t at = 0; at < cells[i].text.size; at++) {
+                strbuf_add(&name, "%02x", (unsigned char)cells[i].text.at[at]);
+            }
+        }
+    }
+    return strbuf_take(&name);
+}
+
+static int name_compare(const void *a, const void *b)
+{
+    return strcmp(a, b);
+}
+
+/* Binds whether this run has written the row, if the statement asks. */
+static void writer_bind_written(const struct sqlite_writer *writer, sqlite3_stmt *statement, int at,
+                                const struct cell *cells)
+{
+    if (at <= sqlite3_bind_parameter_count(statement)) {
+        char *name = writer_row_name(writer, cells);
+
+        sqlite3_bind_int(statement, at,
+                         name != NULL && tfind(name, writer->written, name_compare) != NULL);
+        free(name);
+    }
+}
+
+static void writer_note_written(const struct sqlite_writer *writer, const struct cell *cells)
+{
+    char *name = writer_row_name(writer, cells);
+    char **found = name == NULL ? NULL : (char **)tsearch(name, writer->written, name_compare);
+
+    if (found == NULL || *found != name) {
+        free(name);
+    }
+}
+
+static bool writer_run(const struct sqlite_writer *writer, enum table_statement which,
+                       const struct cell *cells, const struct cell *others, struct err *err)
+{
+    struct user_statement statement = {.prepared = writer_statement(writer, which, err),
+                                       .changes_tables = true};
+
+    if (statement.prepared == NULL) {
+        return false;
+    }
+    writer_bind(writer, statement.prepared, cells, others);
+    writer_bind_written(writer, statement.prepared, 2 * (int)writer->def->count + 2, cells);
+    writer_bind_written(writer, statement.prepared, 2 * (int)writer->def->count + 3, others);
+    if (!user_sql_step(writer->sql, &statement, err)) {
+        return false;
+    }
+    if (sqlite3_changes64(writer->sql->ledger->db) > 0) {
+        writer_note_written(writer, others != NULL ? others : cells);
+    }
+    return true;
+}
+
+/* Looks up the row with the cells' key. Warns if a missing field or a null for unchanged TOAST
+ * would overwrite one of its values: TABLE_EXISTS has 0 for NULL, 2 for a large value, and else
+ * 1. */
+static bool writer_find_row(const struct sqlite_writer *writer, const struct cell *cells,
+                            bool *is_there_out, struct err *err)
+{
+    sqlite3_stmt *statement = writer_statement(writer, TABLE_EXISTS, err);
+    int code;
+
+    if (statement == NULL) {
+        return false;
+    }
+    writer_bind(writer, statement, cells, NULL);
+    code = sqlite3_step(statement);
+    *is_there_out = code == SQLITE_ROW;
+    for (size_t i = 0; code == SQLITE_ROW && i < writer->def->count; i++) {
+        if (cells[i].kind == CELL_MISSING && sqlite3_column_int(statement, (int)i) != 0) {
+            row_warn_of_reset(writer->def, &writer->def->columns[i]);
+        }
+        if (cells[i].may_be_unchanged_toast && sqlite3_column_int(statement, (int)i) == 2) {
+            row_warn_of_null(writer->def, &writer->def->columns[i]);
+        }
+    }
+    if (code != SQLITE_ROW && code != SQLITE_DONE) {
+        user_sql_step_fail(writer->sql, &(struct user_statement){0}, code, err);
+    }
+    sqlite3_reset(statement);
+    return code == SQLITE_ROW || code == SQLITE_DONE;
+}
+
+static bool row_may_have_unchanged_toast(const struct row *row, const struct table_def *def)
+{
+    for (size_t i = 0; row->key != NULL && i < def->count; i++) {
+        if (row->cells[i].may_be_unchanged_toast &&
+            warning_is_due(WARN_ERASED_VALUE, def->columns[i].subject)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An upsert checks NOT NULL before it finds the old row. So a write that leaves some columns
+ * unchanged looks the row up first, and uses UPDATE if it exists. */
+static bool writer_write(const struct sqlite_writer *writer, struct row *row, struct err *err)
+{
+    const struct table_def *def = writer->def;
+    const struct column *unavailable = NULL;
+    bool is_partial = false;
+    bool may_lose = false;
+    bool is_there = false;
+    bool expects_row =
+        row->may_have_new_key && warning_is_due(WARN_UPDATE_WITHOUT_ROW, def->subject);
+    bool needs_lookup;
+
+    for (size_t i = 0; row->key != NULL && i < def->count; i++) {
+        enum cell_kind kind = row->cells[i].kind;
+
+        is_partial |= kind == CELL_KEPT || kind == CELL_UNAVAILABLE ||
+                      (kind == CELL_ABSENT && def->columns[i].generation != GENERATED_STORED);
+        may_lose |=
+            kind == CELL_MISSING && warning_is_due(WARN_MISSING_FIELD, def->columns[i].subject);
+        unavailable = kind == CELL_UNAVAILABLE ? &def->columns[i] : unavailable;
+    }
+    /* A lookup for missing fields is done for the first LOOKUPS_MAX such rows of a run. */
+    needs_lookup = is_partial || expects_row || row_may_have_unchanged_toast(row, def) ||
+                   (may_lose && writer->table->lookups++ < LOOKUPS_MAX);
+    if (needs_lookup && !writer_find_row(writer, row->cells, &is_there, err)) {
+        return false;
+    }
+    if (unavailable != NULL && !is_there) {
+        if (!row->delete_follows) {
+            row_refuse(row, unavailable->name, ROW_NO_OLD_VALUE);
+        }
+        return true;
+    }
+    if (is_partial && is_there && writer->settings->upsert == TABLE_UPSERT_IGNORE) {
+        return true;
+    }
+    if (expects_row && !is_there) {
+        row_warn_of_no_row(writer->def);
+    }
+    return writer_run(writer, is_partial && is_there ? TABLE_UPDATE : TABLE_WRITE, row->cells, NULL,
+                      err);
+}
+
+static bool writer_delete(const struct sqlite_writer *writer, struct row *row,
+                          const struct cell *cells, struct err *err)
+{
+    if (!writer_run(writer, TABLE_DELETE, cells, NULL, err)) {
+        return false;
+    }
+    if (row->key == NULL && sqlite3_changes64(writer->sql->ledger->db) == 0) {
+        row_refuse(row, "before", ROW_NO_EQUAL);
+    }
+    return true;
+}
+
+bool sqlite_tables_begin_run(struct sqlite_tables *tables, struct batch_run *run, struct err *err)
+{
+    bool ok = sqlite_sort_begin(tables, run, err);
+
+    for (size_t i = 0; i < tables->count; i++) {
+        tables->items[i].lookups = 0;
+    }
+    user_sql_enter_run(tables->sql, run);
+    return ok;
+}
+
+void sqlite_tables_end_run(struct sqlite_tables *tables)
+{
+    sqlite_sort_deinit(&tables->sort);
+    tdestroy(tables->written, free);
+    tables->written = NULL;
+    user_sql_leave_run(tables->sql);
+}
+
+bool sqlite_table_write(struct sqlite_tables *tables, const struct target *target,
+                        struct input_record *input, struct row *row, bool is_one_partition,
+                        struct err *err)
+{
+    struct sqlite_writer writer = writer_begin(tables, target, row, is_one_partition);
+
+    tables->sql->last = input; /* if a trigger fails, this record is the cause */
+    switch (row->op) {
+    case ROW_SKIP:
+        break;
+    case ROW_WRITE:
+        return writer_write(&writer, row, err);
+    case ROW_DELETE:
+        return (!row_may_have_unchanged_toast(row, target->def) ||
+                writer_find_row(&writer, row->cells, &(bool){false}, err)) &&
+               writer_delete(&writer, row, row->cells, err);
+    case ROW_TRUNCATE:
+        return writer_run(&writer, TABLE_TRUNCATE, row->cells, NULL, err) &&
+               sqlite_table_warn_of_spared(tables, target->def, row, err);
+    case ROW_MOVE:
+        return (writer.settings->deletes != TABLE_DELETES_IGNORE ||
+                writer_run(&writer, TABLE_FREE_KEY, row->cells, row->others, err)) &&
+               writer_run(&writer, TABLE_MOVE, row->cells, row->others, err) &&
+               writer_delete(&writer, row, row->cells, err);
+    case ROW_REPLACE:
+        if (!writer_delete(&writer, row, row->others, err)) {
+            return false;
+        }
+        return row->fault[0] != '\0' || writer_write(&writer, row, err);
+    }
+    return true;
+}

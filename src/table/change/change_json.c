@@ -1,0 +1,81 @@
+/* Reads and writes the JSON of records, which may have invalid Unicode. */
+#include "table/change/change.h"
+
+#include <assert.h>
+#include <ctype.h>
+#include <string.h>
+#include <yyjson.h>
+
+/* True: a \uDxxx escape begins here, whose second hex digit is one of `second`. */
+static bool is_surrogate(const char *at, const char *second)
+{
+    return at[0] == '\\' && at[1] == 'u' && (at[2] == 'd' || at[2] == 'D') && at[3] != '\0' &&
+           strchr(second, at[3]) != NULL && isxdigit((unsigned char)at[4]) &&
+           isxdigit((unsigned char)at[5]);
+}
+
+/* Replaces each lone surrogate by its three bytes, which yyjson lets pass. The text ends at a zero
+ * byte, as it does for SQLite. NULL: a string has a control character. */
+static char *json_mend(const char *at)
+{
+    enum { ESCAPE_SIZE = 6 };
+    char *mended = mem_zero(strlen(at) + 1);
+    bool quoted = false;
+
+    for (char *to = mended; *at != '\0';) {
+        size_t size = at[0] == '\\' && at[1] != '\0' ? 2 : 1;
+
+        if (is_surrogate(at, "89abAB") && is_surrogate(at + ESCAPE_SIZE, "cdefCDEF")) {
+            size = 2 * ESCAPE_SIZE;
+        } else if (is_surrogate(at, "89abABcdefCDEF")) {
+            unsigned long low = strtoul((char[]){at[3], at[4], at[5], '\0'}, NULL, 16);
+
+            *to++ = (char)0xed;
+            *to++ = (char)(0x80 | low >> 6);
+            *to++ = (char)(0x80 | (low & 0x3f));
+            at += ESCAPE_SIZE;
+            continue;
+        } else if (quoted && (unsigned char)*at < ' ') {
+            free(mended);
+            return NULL;
+        }
+        quoted ^= *at == '"';
+        to = mempcpy(to, at, size);
+        at += size;
+    }
+    return mended;
+}
+
+yyjson_doc *change_json_read(struct bytes text)
+{
+    size_t size = text.size < 0 ? 0 : (size_t)text.size;
+    yyjson_doc *doc = yyjson_read(text.at, size, YYJSON_READ_NUMBER_AS_RAW);
+    char *mended;
+
+    if (doc != NULL || size == 0) {
+        return doc;
+    }
+    mended = json_mend(text.at);
+    if (mended != NULL) {
+        doc = yyjson_read(mended, strlen(mended),
+                          YYJSON_READ_NUMBER_AS_RAW | YYJSON_READ_ALLOW_INVALID_UNICODE);
+    }
+    free(mended);
+    return doc;
+}
+
+const char *change_json_name(yyjson_val *name)
+{
+    assert(yyjson_is_str(name));
+    return yyjson_get_str(name);
+}
+
+char *change_json_write(yyjson_val *value, size_t *size_out)
+{
+    char *text = yyjson_val_write(value, YYJSON_WRITE_ALLOW_INVALID_UNICODE, size_out);
+
+    if (text == NULL) {
+        abort(); /* no memory: as mem.h does */
+    }
+    return text;
+}

@@ -1,0 +1,176 @@
+#include "table/ddl/append.h"
+
+#include "config/config_table.h"
+
+#include <yyjson.h>
+
+void append_define(struct table_def *def, const struct table_settings *settings)
+{
+    def->is_appended = settings->rules == TABLE_RULES_APPEND;
+    if (def->is_appended) {
+        table_def_take_column(def, FROM_RAW);
+        table_def_take_column(def, FROM_SCHEMA);
+    }
+}
+
+/* SQLite can generate an INTEGER PRIMARY KEY, too. But that is also what a job without the rule
+ * creates for keys such as {"id":7}. */
+static bool key_is_new_for_each_record(const struct table_def *def, const struct table_key *key)
+{
+    for (size_t i = 0; i < key->count; i++) {
+        const struct column *column = &def->columns[key->columns[i]];
+        bool is_serial =
+            column->generation == GENERATED_BY_DEFAULT || column->generation == GENERATED_ALWAYS ||
+            (column->default_expr != NULL && strstr(column->default_expr, "nextval(") != NULL);
+
+        if (column->source == FROM_OFFSET ||
+            (is_serial && key->is_primary && !def->dialect->is_ledger)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool append_check_bytes(const struct table_def *def, const struct column *column,
+                               struct err *err)
+{
+    if (column == NULL || (column->kind == COLUMN_BYTES && !column->is_list) ||
+        (column->kind == COLUMN_TEXT && def->dialect->is_ledger) ||
+        (column->kind == COLUMN_ANY && (column->is_strict || column->type[0] == '\0'))) {
+        return true;
+    }
+    return err_set(err, ERR_SETTINGS, 0,
+                   "output.table.rules = append: the column %s of the table %s must take any "
+                   "bytes. Make it a %s, or rename it",
+                   column->name, def->name, def->dialect->is_ledger ? "BLOB" : "bytea");
+}
+
+static bool append_check_columns(const struct table_def *def, const struct table_settings *settings,
+                                 struct err *err)
+{
+    struct ddl ddl = {0};
+    bool ok = def->parts[FROM_KEY] != NULL && table_def_keeps_value(def);
+
+    if (!ok && !ddl_add_record_columns(&ddl, def, def->dialect)) {
+        err_set(err, ERR_SETTINGS, 0,
+                "output.table.rules = append: the table %s has no room for the kafka_ columns. "
+                "Fill another table",
+                def->name);
+    } else if (!ok && !settings->create_columns) {
+        char *statement = ddl_statement(&ddl, def, def->name, def->dialect);
+
+        err_set(err, ERR_SETTINGS, 0,
+                "output.table.rules = append: the table %s needs the columns kafka_key and "
+                "kafka_raw. Set output.create.columns = true, or %s%s",
+                def->name,
+                def->dialect->is_ledger ? "add them to the table's CREATE TABLE" : "run: ",
+                def->dialect->is_ledger ? "" : statement);
+        free(statement);
+    } else {
+        ok = true;
+    }
+    ddl_deinit(&ddl);
+    return ok;
+}
+
+static bool column_takes_name(const struct column *column)
+{
+    return !column->is_list && (column->kind == COLUMN_TEXT || column->kind == COLUMN_ANY ||
+                                column->kind == COLUMN_OTHER);
+}
+
+bool append_check_schema_column(const struct table_def *def, struct err *err)
+{
+    const struct column *column = def->parts[FROM_SCHEMA];
+
+    if (column == NULL ||
+        (column_takes_name(column) && !(def->had_schema_column && column->has_field))) {
+        return true;
+    }
+    return err_set(err, ERR_DECISION, 0,
+                   "the column kafka_schema of the table %s holds the field of that name, but the "
+                   "job needs that column for the type of each event. Add kafka_schema:own_schema "
+                   "to output.table.rename, and run: ALTER TABLE %s RENAME COLUMN kafka_schema TO "
+                   "own_schema",
+                   def->name, def->root_name);
+}
+
+bool append_check_table(const struct table_def *def, const struct table_settings *settings,
+                        struct err *err)
+{
+    if (!def->is_appended) {
+        return true;
+    }
+    for (size_t i = 0; i < def->key_count; i++) {
+        if (!key_is_new_for_each_record(def, &def->keys[i])) {
+            return err_set(err, ERR_SETTINGS, 0,
+                           "output.table.rules = append makes a row of each record, but the table "
+                           "%s has a unique key with the column %s. Fill another table, with a "
+                           "new job",
+                           def->name, def->columns[def->keys[i].columns[0]].name);
+        }
+    }
+    return append_check_bytes(def, def->parts[FROM_KEY], err) &&
+           append_check_bytes(def, def->parts[FROM_RAW], err) &&
+           append_check_columns(def, settings, err);
+}
+
+/* `before` may have made-up values beside the key. Its schema also describes a key without one. */
+void append_read_event(struct change *change, const struct table_settings *settings)
+{
+    if (settings->rules != TABLE_RULES_APPEND) {
+        return;
+    }
+    if (change->row.type != NULL && change->row.type->branch != NULL) {
+        change->row.type = change->row.type->branch;
+    }
+    if (change->op != CHANGE_DELETE) {
+        return;
+    }
+    if (change_part_is_null(&change->key)) {
+        change->row = change->before;
+    } else if (yyjson_is_obj(change->key.json)) {
+        change->row = change->key;
+        if (change->value_schema == 0 && !change->is_decoded) {
+            change->row.type = NULL; /* the inserts have filled the columns without types */
+        } else if (change->key.type == NULL) {
+            change->row.type = change->before.type;
+        }
+    }
+}
+
+bool append_add_columns(struct ddl *ddl, const struct table_def *def, const struct change *change)
+{
+    bool lacks = def->parts[FROM_KEY] == NULL || !table_def_keeps_value(def);
+
+    if (!def->is_appended) {
+        return false;
+    }
+    if (lacks) {
+        (void)ddl_add_record_columns(ddl, def, def->dialect); /* append_check_table has tried it */
+    }
+    if (change->schema_name != NULL && def->parts[FROM_SCHEMA] == NULL) {
+        lacks |= ddl_add_part(ddl, def, def->dialect, FROM_SCHEMA);
+    }
+    if (change->event != NULL && table_def_column(def, "op", strlen("op"), 0) == NULL &&
+        table_def_column_alike(def, "op") == NULL) {
+        lacks |= ddl_add_op(ddl, def, def->dialect);
+    }
+    return lacks;
+}
+
+bool append_check_format(const struct config *config, const struct change *change, struct err *err)
+{
+    enum { FRAMING_BYTES = 5 }; /* a zero, and the schema's id */
+    const struct bytes value = change->record->value;
+
+    if (config->table.rules != TABLE_RULES_APPEND || value.size < FRAMING_BYTES ||
+        value.at[0] != '\0' || config_row_is_set(config, "value.format")) {
+        return true;
+    }
+    return err_set(err, ERR_DECISION, 0,
+                   "a value of the topic '%s' begins like a schema registry's id. To get its "
+                   "fields, set value.format = registry and schema.registry.url. To store its "
+                   "bytes, set value.format = %s",
+                   change->topic, config_row("value.format")->fallback);
+}

@@ -1,0 +1,579 @@
+#include "table/ddl/ddl.h"
+
+#include "base/count.h"
+#include "base/strbuf.h"
+#include "base/text.h"
+#include "table/def/soft_delete.h"
+#include "table/row/jdbc.h"
+#include "table/value/cell.h"
+
+#include <assert.h>
+#include <yyjson.h>
+
+void ddl_deinit(struct ddl *ddl)
+{
+    for (size_t i = 0; i < ddl->count; i++) {
+        free(ddl->columns[i].name);
+        free(ddl->columns[i].type);
+    }
+    free(ddl->columns);
+    *ddl = (struct ddl){0};
+}
+
+/* ---- types ---- */
+
+static enum field_kind kind_of_value(yyjson_val *json)
+{
+    struct bytes digits = {.at = yyjson_get_raw(json), .size = (int64_t)yyjson_get_len(json)};
+    int64_t number;
+
+    if (digits.at != NULL) {
+        bool is_whole = strpbrk(digits.at, ".eE") == NULL && cell_read_integer(digits, &number);
+
+        return is_whole ? FIELD_INT64 : FIELD_DECIMAL;
+    }
+    if (yyjson_is_bool(json)) {
+        return FIELD_BOOLEAN;
+    }
+    if (yyjson_is_str(json)) {
+        return FIELD_TEXT;
+    }
+    return yyjson_is_ctn(json) ? FIELD_STRUCT : FIELD_ANY;
+}
+
+/* A type that can hold the values of both `a` and `b`. */
+static enum field_kind kind_of_both(enum field_kind a, enum field_kind b)
+{
+    if (a == b || b == FIELD_ANY) {
+        return a;
+    }
+    if (a == FIELD_ANY) {
+        return b;
+    }
+    if (a == FIELD_STRUCT || b == FIELD_STRUCT) {
+        return FIELD_STRUCT;
+    }
+    if ((a == FIELD_INT64 && b == FIELD_DECIMAL) || (a == FIELD_DECIMAL && b == FIELD_INT64)) {
+        return FIELD_DECIMAL;
+    }
+    return FIELD_TEXT;
+}
+
+/* True: a column of type `wide` can hold every value of type `narrow`. */
+static bool kind_widens(enum field_kind narrow, enum field_kind wide)
+{
+    bool is_decimal = wide == FIELD_DECIMAL || wide == FIELD_VARIABLE_DECIMAL;
+
+    if (narrow >= FIELD_INT16 && narrow <= FIELD_INT64) {
+        return is_decimal || (wide > narrow && wide <= FIELD_INT64);
+    }
+    return (narrow == FIELD_FLOAT32 && wide == FIELD_FLOAT64) ||
+           (narrow == FIELD_DATE && wide == FIELD_TIMESTAMP);
+}
+
+/* Other databases send the same logical types for other things: MySQL's FloatVector has twice the
+ * bits of a halfvec. PostgreSQL's own shapes come as a Geometry with `extensions`. */
+static void column_learn_extension(struct ddl_column *column, const struct change *change,
+                                   struct field field)
+{
+    struct bytes connector = change_connector_name(change);
+    const struct field_type *type = field.type;
+
+    column->is_extension_list = type->extension_type == NULL && column->is_list;
+    type = column->is_extension_list ? field_type_item(type) : type;
+    if (connector.size == (int64_t)strlen("postgresql") &&
+        memcmp(connector.at, "postgresql", strlen("postgresql")) == 0 &&
+        !yyjson_is_obj(yyjson_obj_get(field.json, "extensions"))) {
+        column->extension_type = type->extension_type;
+    }
+}
+
+static void column_guess(struct ddl_column *column, enum field_kind kind)
+{
+    column->is_guessed = true;
+    column->is_mixed |= kind != FIELD_TEXT && kind != FIELD_ANY;
+    column->kind = kind_of_both(column->kind, kind);
+}
+
+static void column_count(struct ddl_column *column, yyjson_val *json)
+{
+    column->counts[DDL_TEXT] += yyjson_is_str(json) ? 1 : 0;
+    column->counts[DDL_NUMBER] += yyjson_is_raw(json) ? 1 : 0;
+    column->counts[DDL_BOOLEAN] += yyjson_is_bool(json) ? 1 : 0;
+    column->counts[DDL_STRUCT] += yyjson_is_ctn(json) ? 1 : 0;
+}
+
+/* With output.table.rules = append, kafka_raw has the values that don't fit. So the column is for
+ * most values, or else for all. A column of numbers takes any number. */
+static void column_guess_for_most(struct ddl_column *column)
+{
+    static const enum field_kind KINDS[] = {[DDL_TEXT] = FIELD_TEXT,
+                                            [DDL_NUMBER] = FIELD_DECIMAL,
+                                            [DDL_BOOLEAN] = FIELD_BOOLEAN,
+                                            [DDL_STRUCT] = FIELD_STRUCT};
+    size_t all = 0;
+
+    for (enum ddl_class each = 0; each < DDL_CLASSES; each++) {
+        all += column->counts[each];
+    }
+    if (all == 0) {
+        return;
+    }
+    column->is_guessed = column->is_mixed = true;
+    column->is_list = false;
+    column->extension_type = NULL;
+    column->kind = column->counts[DDL_STRUCT] > 0 ? FIELD_STRUCT : FIELD_TEXT;
+    for (enum ddl_class each = 0; each < DDL_CLASSES; each++) {
+        if (2 * column->counts[each] > all) {
+            column->kind = KINDS[each];
+        }
+    }
+}
+
+/* Avro and Protobuf let a field become a wider one. A log of events lives long enough for that. */
+static enum field_kind kind_after_evolution(enum field_kind kind)
+{
+    if (kind == FIELD_INT16 || kind == FIELD_INT32) {
+        return FIELD_INT64;
+    }
+    return kind == FIELD_FLOAT32 ? FIELD_FLOAT64 : kind;
+}
+
+/* Refines a new column's type with one more field. A schema wins over a guess. Of two schemas the
+ * first wins, as it would if its record were in an earlier batch, unless the later type is
+ * wider. */
+static void column_learn(const struct ddl *ddl, struct ddl_column *column,
+                         const struct change *change, struct field field)
+{
+    const struct field_type *item =
+        field.type != NULL && field.type->kind == FIELD_LIST ? field_type_item(field.type) : NULL;
+    bool is_list = item != NULL && item->kind != FIELD_ANY &&
+                   (item->kind < FIELD_LIST || item->kind > FIELD_STRUCT);
+    enum field_kind kind;
+
+    if (column->is_part) {
+        return;
+    }
+    column_count(column, field.json);
+    if (field.type == NULL || field.type->kind == FIELD_ANY || column->has_two_types) {
+        if (column->kind != FIELD_ANY && !column->is_guessed && !column->has_two_types) {
+            return;
+        }
+        if (ddl->is_appended) {
+            column_guess_for_most(column);
+        } else {
+            column_guess(column, kind_of_value(field.json));
+        }
+        return;
+    }
+    kind = is_list ? item->kind : field.type->kind;
+    /* MySQL's times may be negative, or longer than a day. */
+    if (kind == FIELD_TIME && change_connector(change) != CONNECTOR_OTHER) {
+        kind = FIELD_DURATION;
+    }
+    kind = ddl->is_appended ? kind_after_evolution(kind) : kind;
+    if (column->kind == FIELD_ANY || column->is_guessed ||
+        (is_list == column->is_list && kind_widens(column->kind, kind))) {
+        column->is_guessed = false;
+        column->is_list = is_list;
+        column->kind = kind;
+        column_learn_extension(column, change, field);
+    } else if (ddl->is_appended && (is_list != column->is_list ||
+                                    (kind != column->kind && !kind_widens(kind, column->kind)))) {
+        column->has_two_types = true;
+        column_guess_for_most(column);
+    }
+}
+
+/* ---- fields ---- */
+
+static bool name_is_allowed(const struct dialect *dialect, const char *text, size_t size)
+{
+    for (const char *const *name = dialect->reserved_names; *name != NULL; name++) {
+        if (strcmp(*name, text) == 0) {
+            return false;
+        }
+    }
+    return size > 0 && text_valid(text, size) == size;
+}
+
+/* The name of the field's column; "" if the field's name has a zero byte. With output.table.rules =
+ * append also for a name such as kafka_deleted, whose column would change what the table gets. */
+static const char *name_of_column(struct field_map *map, yyjson_val *name, bool is_appended)
+{
+    const char *text = change_json_name(name);
+    enum column_source source;
+
+    text = strlen(text) == yyjson_get_len(name) ? field_map_column_name(map, text) : "";
+    source = is_appended ? column_source_of(text) : FROM_FIELD;
+    return source == FROM_FIELD || source == FROM_HEADERS ? text : "";
+}
+
+bool ddl_may_add(const struct table_def *def, yyjson_val *name)
+{
+    const char *text = name_of_column(def->map, name, def->is_appended);
+
+    return def->count + def->postgres.dropped_count < def->dialect->columns_max &&
+           name_is_allowed(def->dialect, text, strlen(text)) &&
+           !(def->dialect->ignores_case && table_def_column_alike(def, text) != NULL);
+}
+
+/* Finds the column of that name, or adds it. NULL: the name is invalid, or there are too many
+ * columns. */
+static struct ddl_column *ddl_find(struct ddl *ddl, const char *text, size_t size,
+                                   const struct dialect *dialect)
+{
+    char *name;
+
+    if (!name_is_allowed(dialect, text, size)) {
+        return NULL;
+    }
+    name = mem_print("%.*s", (int)dialect_name_size(dialect, text, size), text);
+    for (size_t i = 0; i < ddl->count; i++) {
+        if (dialect_is_same_name(dialect, ddl->columns[i].name, name)) {
+            free(name);
+            return &ddl->columns[i];
+        }
+    }
+    if (ddl->taken + ddl->count >= dialect->columns_max) {
+        free(name);
+        return NULL;
+    }
+    ddl->columns = mem_grow(ddl->columns, ddl->count + 1, sizeof(*ddl->columns));
+    ddl->columns[ddl->count] = (struct ddl_column){.name = name};
+    return &ddl->columns[ddl->count++];
+}
+
+static struct ddl_column *ddl_add(struct ddl *ddl, const struct dialect *dialect,
+                                  struct field_map *map, const struct change *change,
+                                  const struct change_part *part, yyjson_val *name)
+{
+    const char *text = name_of_column(map, name, ddl->is_appended);
+    struct ddl_column *column = ddl_find(ddl, text, strlen(text), dialect);
+
+    if (column != NULL) {
+        ddl->is_of_mysql |= change_connector(change) != CONNECTOR_OTHER;
+        ddl->has_lost_types |=
+            change->has_lost_types || (change->is_debezium && change->row.type == NULL);
+        column_learn(ddl, column, change,
+                     (struct field){.json = yyjson_obj_iter_get_val(name),
+                                    .type = field_type_member(part->type, change_json_name(name))});
+    }
+    return column;
+}
+
+bool ddl_add_field(struct ddl *ddl, const struct table_def *def, const struct change *change,
+                   yyjson_val *name)
+{
+    const struct field_type *type = field_type_member(change->row.type, change_json_name(name));
+    struct ddl_column *column;
+
+    if (change->row.type == NULL && yyjson_is_null(yyjson_obj_iter_get_val(name))) {
+        return false;
+    }
+    if (!ddl_may_add(def, name)) {
+        return false;
+    }
+    ddl->taken = def->count + def->postgres.dropped_count;
+    ddl->is_for_columns = true;
+    ddl->is_appended = def->is_appended;
+    column = ddl_add(ddl, def->dialect, def->map, change, &change->row, name);
+    if (column == NULL || column->kind == FIELD_ANY) {
+        return false;
+    }
+    /* drift.c warns of Debezium's fields. */
+    column->misses_default |=
+        def->is_jdbc && type != NULL && type->has_default && !change->is_debezium;
+    return true;
+}
+
+/* The default is for the rows that are there. A JDBC sink writes texts to __deleted. */
+bool ddl_add_deleted(struct ddl *ddl, const struct table_def *def, const struct dialect *dialect,
+                     const struct table_settings *settings)
+{
+    const char *name = soft_delete_name(settings);
+    bool is_text = strcmp(name, CHANGE_DELETED_FIELD) == 0;
+    struct ddl_column *column;
+
+    ddl->taken = def == NULL ? 0 : def->count + def->postgres.dropped_count;
+    ddl->is_for_columns = def != NULL;
+    column = ddl_find(ddl, name, strlen(name), dialect);
+    if (column != NULL && !column->is_key) {
+        *column = (struct ddl_column){.name = column->name,
+                                      .kind = is_text ? FIELD_TEXT : FIELD_BOOLEAN,
+                                      .default_expr = is_text ? "'false'" : "false"};
+    }
+    return column != NULL;
+}
+
+/* The timestamp stays a number: a producer may send one that no timestamptz takes. In SQLite, bytes
+ * get ANY as a guess does, so that UTF-8 can be a text. */
+bool ddl_add_part(struct ddl *ddl, const struct table_def *def, const struct dialect *dialect,
+                  enum column_source source)
+{
+    static const enum field_kind KINDS[COLUMN_SOURCES] = {
+        [FROM_TOPIC] = FIELD_TEXT,      [FROM_PARTITION] = FIELD_INT32, [FROM_OFFSET] = FIELD_INT64,
+        [FROM_TIMESTAMP] = FIELD_INT64, [FROM_KEY] = FIELD_BYTES,       [FROM_RAW] = FIELD_BYTES,
+        [FROM_SCHEMA] = FIELD_TEXT,     [FROM_HEADERS] = FIELD_JSON,
+    };
+    const char *name = column_source_name(source);
+    struct ddl_column *column;
+
+    assert(KINDS[source] != FIELD_ANY);
+    ddl->taken = def == NULL ? 0 : def->count + def->postgres.dropped_count;
+    ddl->is_for_columns = def != NULL;
+    if (def != NULL && table_def_column(def, name, strlen(name), 0) != NULL) { /* generated */
+        return false;
+    }
+    column = ddl_find(ddl, name, strlen(name), dialect);
+    if (column != NULL) {
+        *column = (struct ddl_column){.name = column->name,
+                                      .kind = KINDS[source],
+                                      .is_part = true,
+                                      .is_guessed = KINDS[source] == FIELD_BYTES};
+    }
+    return column != NULL;
+}
+
+bool ddl_add_record_columns(struct ddl *ddl, const struct table_def *def,
+                            const struct dialect *dialect)
+{
+    static const enum column_source SOURCES[] = {FROM_TOPIC,     FROM_PARTITION, FROM_OFFSET,
+                                                 FROM_TIMESTAMP, FROM_KEY,       FROM_RAW};
+    bool ok = true;
+
+    ddl->is_appended = true;
+    for (size_t i = 0; ok && i < COUNT(SOURCES); i++) {
+        ok = (def != NULL && def->parts[SOURCES[i]] != NULL) ||
+             ddl_add_part(ddl, def, dialect, SOURCES[i]);
+    }
+    return ok;
+}
+
+bool ddl_add_op(struct ddl *ddl, const struct table_def *def, const struct dialect *dialect)
+{
+    struct ddl_column *column;
+
+    ddl->taken = def == NULL ? 0 : def->count + def->postgres.dropped_count;
+    ddl->is_for_columns = def != NULL;
+    column = ddl_find(ddl, "op", strlen("op"), dialect);
+    if (column != NULL && column->kind == FIELD_ANY) {
+        column->counts[DDL_TEXT]++;
+        column_guess_for_most(column);
+    }
+    return column != NULL;
+}
+
+/* Finds the value for a field of output.table.key.fields. False: the record has none. */
+static bool key_field_find(const struct field_map *map, const struct change *change,
+                           const char *name, struct field *field_out)
+{
+    static const struct field_type TEXT = {.kind = FIELD_TEXT};
+    const struct change_part *key = &change->key;
+    bool uses_key = map->config->table.key == TABLE_KEY_KEY && !change_part_is_null(key);
+    const struct change_part *part =
+        uses_key && yyjson_obj_get(key->json, name) != NULL ? key : &change->row;
+    yyjson_val *json = yyjson_obj_get(part->json, name);
+
+    if (json != NULL && !yyjson_is_null(json)) {
+        *field_out = (struct field){.json = json, .type = field_type_member(part->type, name)};
+        return true;
+    }
+    if (!uses_key || yyjson_is_obj(key->json) || map->key_fields.count > 1) {
+        return false;
+    }
+    *field_out = (struct field){
+        .type = key->type != NULL && key->type->kind != FIELD_ANY ? key->type : &TEXT};
+    return true;
+}
+
+/* These columns come first, so that the primary key has the setting's order. */
+static const char *ddl_add_key_fields(struct ddl *ddl, const struct dialect *dialect,
+                                      struct field_map *map, const struct change *change)
+{
+    const struct strlist *names = &map->key_fields;
+    struct field field;
+
+    for (size_t i = 0; i < names->count; i++) {
+        if (!key_field_find(map, change, names->items[i], &field)) {
+            return names->items[i];
+        }
+    }
+    for (size_t i = 0; i < names->count; i++) {
+        const char *name = field_map_column_name(map, names->items[i]);
+        struct ddl_column *column = ddl_find(ddl, name, strlen(name), dialect);
+
+        if (column != NULL && key_field_find(map, change, names->items[i], &field)) {
+            column_learn(ddl, column, change, field);
+            column->is_key = ddl->has_record = true;
+        }
+    }
+    return NULL;
+}
+
+const char *ddl_add_change(struct ddl *ddl, const struct dialect *dialect, struct field_map *map,
+                           const struct table_settings *settings, const struct change *change)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(change->row.json);
+    bool has_key = settings->key == TABLE_KEY_AUTO || settings->key == TABLE_KEY_KEY;
+    struct ddl_column *column;
+    const char *missing =
+        names.max > 0 && map != NULL ? ddl_add_key_fields(ddl, dialect, map, change) : NULL;
+
+    if (settings->rules == TABLE_RULES_APPEND && ddl->count == 0) {
+        (void)ddl_add_record_columns(ddl, NULL, dialect);
+    }
+    if (ddl->is_appended && change->schema_name != NULL) {
+        (void)ddl_add_part(ddl, NULL, dialect, FROM_SCHEMA);
+    }
+    if (ddl->is_appended && change->event != NULL) {
+        (void)ddl_add_op(ddl, NULL, dialect);
+    }
+    if (names.max == 0 || missing != NULL) {
+        return missing;
+    }
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        if ((!yyjson_equals_str(name, CHANGE_DELETED_FIELD) ||
+             soft_delete_is_ordinary_field(settings)) &&
+            !field_map_excludes(map, change_json_name(name)) &&
+            !(settings->rules == TABLE_RULES_JDBC &&
+              jdbc_drops_field(change, &change->row, change_json_name(name)))) {
+            (void)ddl_add(ddl, dialect, map, change, &change->row, name);
+        }
+    }
+    if (settings->deletes == TABLE_DELETES_MARK && ddl_has_columns(ddl)) {
+        (void)ddl_add_deleted(ddl, NULL, dialect, settings); /* target_check notices a failure */
+    }
+    if (settings->headers == TABLE_HEADERS_STORE && ddl_has_columns(ddl)) {
+        (void)ddl_add_part(ddl, NULL, dialect, FROM_HEADERS);
+    }
+    /* The first record's key becomes the primary key. */
+    if (ddl->has_record || !has_key) {
+        return NULL;
+    }
+    ddl->has_record = true;
+    names = yyjson_obj_iter_with(change->key.json);
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        column = ddl_add(ddl, dialect, map, change, &change->key, name);
+        if (column != NULL) {
+            column->is_key = true;
+        }
+    }
+    if (settings->key == TABLE_KEY_KEY && names.max == 0 && !change_part_is_null(&change->key) &&
+        (column = ddl_find(ddl, "kafka_key", strlen("kafka_key"), dialect)) != NULL) {
+        *column = (struct ddl_column){.name = column->name, .kind = FIELD_TEXT, .is_key = true};
+    }
+    return NULL;
+}
+
+bool ddl_has_columns(const struct ddl *ddl)
+{
+    for (size_t i = 0; i < ddl->count; i++) {
+        if (ddl->columns[i].kind != FIELD_ANY) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- statements ---- */
+
+/* Unless SQLite's table is STRICT, ANY turns "007" into 7. TEXT keeps the strings of a mixed field,
+ * and a column without a type keeps each value as it is. */
+static char *ddl_column_type(struct ddl_column column, const struct table_def *def,
+                             const struct dialect *dialect)
+{
+    if (dialect->is_ledger && def != NULL && !def->columns[0].is_strict) {
+        if (def->is_appended && column.is_guessed) {
+            return mem_text("");
+        }
+        column.is_mixed = false;
+    }
+    /* cppcheck-suppress returnDanglingLifetime ; the text is on the heap */
+    return dialect->type_for(&column);
+}
+
+char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const char *name,
+                    const struct dialect *dialect)
+{
+    bool is_partition = def != NULL && def->root_name != def->name;
+    bool pads_times =
+        dialect->is_ledger && ddl->is_of_mysql && !ddl->has_lost_types && !ddl->is_appended;
+    struct buffer list = {0};
+    struct buffer key = {0};
+    char *statement;
+
+    for (size_t i = 0; i < ddl->count; i++) {
+        const struct ddl_column *column = &ddl->columns[i];
+        char *quoted = strbuf_quote(column->name, '"');
+        char *type = ddl_column_type(*column, def, dialect);
+        bool is_known = column->kind != FIELD_ANY;
+
+        if (is_known && def == NULL) {
+            strbuf_list(&list, ", ", "%s %s", quoted, type);
+        } else if (is_known) {
+            strbuf_list(&list, "; ", "ALTER TABLE %s %s %s %s",
+                        is_partition ? def->root_name : name, dialect->add_column, quoted, type);
+        }
+        if (column->default_expr != NULL) {
+            strbuf_add(&list, " DEFAULT %s", column->default_expr);
+        }
+        if (is_known && column->is_key) {
+            strbuf_list(&key, ", ", "%s", quoted);
+        }
+        free(quoted);
+        free(type);
+    }
+    if (def == NULL && key.size > 0) {
+        strbuf_list(&list, ", ", "PRIMARY KEY (%s)", key.at);
+    }
+    if (def == NULL) {
+        statement = mem_print("CREATE TABLE IF NOT EXISTS %s (%s%s)%s", name,
+                              pads_times ? DDL_PADS_TIMES " " : "", strbuf_text(&list),
+                              dialect->table_suffix);
+    } else {
+        statement = mem_text(strbuf_text(&list));
+    }
+    buffer_deinit(&list);
+    buffer_deinit(&key);
+    return statement;
+}
+
+char *ddl_assume_done(const struct ddl *ddl, const struct table_def *def, const char *name)
+{
+    struct table_def *empty =
+        table_def_new("{\"name\":\"\",\"database\":true,\"utc\":true,\"columns\":[],\"keys\":[]}");
+    yyjson_mut_doc *doc = yyjson_doc_mut_copy((def != NULL ? def : empty)->doc, NULL);
+    yyjson_mut_val *root = yyjson_mut_doc_get_root(doc);
+    yyjson_mut_val *key_columns = yyjson_mut_arr(doc);
+    char *json;
+
+    yyjson_mut_obj_put(root, yyjson_mut_str(doc, "name"), yyjson_mut_str(doc, name));
+    for (size_t i = 0; i < ddl->count; i++) {
+        const struct ddl_column *column = &ddl->columns[i];
+        yyjson_mut_val *added;
+        char *type;
+
+        if (column->kind == FIELD_ANY) {
+            continue;
+        }
+        added = yyjson_mut_arr_add_obj(doc, yyjson_mut_obj_get(root, "columns"));
+        type = DIALECT_POSTGRES.type_for(column);
+        yyjson_mut_obj_add_str(doc, added, "name", column->name);
+        yyjson_mut_obj_add_strcpy(doc, added, "type", type);
+        free(type);
+        if (column->is_key) {
+            yyjson_mut_arr_add_str(doc, key_columns, column->name);
+        }
+    }
+    if (yyjson_mut_arr_size(key_columns) > 0) {
+        yyjson_mut_val *key = yyjson_mut_arr_add_obj(doc, yyjson_mut_obj_get(root, "keys"));
+
+        yyjson_mut_obj_add_val(doc, key, "columns", key_columns);
+        yyjson_mut_obj_add_true(doc, key, "primary");
+    }
+    json = yyjson_mut_write(doc, YYJSON_WRITE_ALLOW_INVALID_UNICODE, NULL);
+    yyjson_mut_doc_free(doc);
+    table_def_free(empty);
+    return json;
+}

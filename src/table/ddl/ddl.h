@@ -1,0 +1,94 @@
+/* Collects the columns that records need and their table doesn't have, and writes the CREATE TABLE
+ * or ALTER TABLE for them. output.create.tables and output.create.columns run that statement;
+ * without these settings a message shows it. Main thread. */
+#ifndef DDL_H
+#define DDL_H
+
+#include "config/config.h"
+#include "table/change/change.h"
+#include "table/row/field_map.h"
+
+/* Marks a table for sqlite_table_times.c. Before the first column, SQLite keeps it through each
+ * ALTER TABLE. Ledgers have this text: never change it. */
+#define DDL_PADS_TIMES "/* oncesink: timestamps have six digits */"
+
+/* What a JSON value is. */
+enum ddl_class { DDL_TEXT, DDL_NUMBER, DDL_BOOLEAN, DDL_STRUCT, DDL_CLASSES };
+
+struct ddl_column {
+    char *name;
+    /* From the record's schema, or else guessed from the values. FIELD_ANY: all were null. */
+    enum field_kind kind;
+    bool is_list; /* an array of `kind` */
+    bool is_guessed;
+    bool is_mixed; /* a guess that must take other values than strings, too */
+    bool is_key;
+    bool is_part;               /* a kafka_ column, whose type no field changes */
+    bool has_two_types;         /* schemas disagree, so the values decide */
+    size_t counts[DDL_CLASSES]; /* of its values, with output.table.rules = append */
+    bool misses_default;        /* a JDBC sink would give the field's default to the older rows */
+    const char *default_expr;   /* NULL = none */
+    /* The source's column has this type of PostGIS or pgvector; NULL = it hasn't. */
+    const char *extension_type;
+    bool is_extension_list; /* an array of that type */
+    char *type;             /* the database's name of that type, if it has the extension; owned */
+};
+
+/* Zero at first. */
+struct ddl {
+    struct ddl_column *columns;
+    size_t count;
+    size_t taken;        /* of the dialect's columns_max, by the table as it is */
+    bool has_record;     /* the key was taken from a record already */
+    bool is_for_columns; /* the table exists: ALTER TABLE */
+    bool is_appended;    /* output.table.rules = append */
+    bool has_lost_types; /* a record of Debezium's came without its logical types */
+    bool is_of_mysql;    /* a record is from MySQL or MariaDB */
+};
+
+void ddl_deinit(struct ddl *ddl);
+
+/* False: the table can't have a column for this field, because of its name, or as it is full. */
+bool ddl_may_add(const struct table_def *def, struct yyjson_val *name);
+
+/* Adds a column for the field `name` of the change's row, which has no column in `def`. False: no
+ * column can have that name, or the field's type isn't known yet. */
+bool ddl_add_field(struct ddl *ddl, const struct table_def *def, const struct change *change,
+                   struct yyjson_val *name);
+
+/* Adds the fields and the key of a change whose table is missing. `map` may be NULL. If the
+ * record lacks a field of output.table.key.fields, it adds nothing and returns that; else NULL. */
+const char *ddl_add_change(struct ddl *ddl, const struct dialect *dialect, struct field_map *map,
+                           const struct table_settings *settings, const struct change *change);
+
+/* Adds the column of output.table.deletes = mark. `def`: NULL = the table is missing. False: it
+ * can't have that column. */
+bool ddl_add_deleted(struct ddl *ddl, const struct table_def *def, const struct dialect *dialect,
+                     const struct table_settings *settings);
+
+/* Adds a kafka_ column that the table lacks. `def`: NULL = the table is missing. False: it has no
+ * room, or another column has the name. */
+bool ddl_add_part(struct ddl *ddl, const struct table_def *def, const struct dialect *dialect,
+                  enum column_source source);
+
+/* Adds the kafka_ columns of output.table.rules = append that the table lacks. `def`: NULL = the
+ * table is missing. False: it has no room for all of them. */
+bool ddl_add_record_columns(struct ddl *ddl, const struct table_def *def,
+                            const struct dialect *dialect);
+
+/* Adds the column for a change event's `op`, which the table lacks. False: it has no room. */
+bool ddl_add_op(struct ddl *ddl, const struct table_def *def, const struct dialect *dialect);
+
+/* Some column's type is known. */
+bool ddl_has_columns(const struct ddl *ddl);
+
+/* CREATE TABLE if `def` is NULL, else ALTER TABLE. `name` is the table's, quoted for SQL. The
+ * caller frees the text. */
+char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const char *name,
+                    const struct dialect *dialect);
+
+/* For --try: the JSON (table_def.h) of a PostgreSQL table as it would be after ddl_statement. The
+ * caller frees it. */
+char *ddl_assume_done(const struct ddl *ddl, const struct table_def *def, const char *name);
+
+#endif

@@ -1,0 +1,294 @@
+#include "table/def/mapping.h"
+
+#include "base/count.h"
+#include "base/mem.h"
+#include "base/strbuf.h"
+#include "config/config_mapping.h"
+#include "config/config_match.h"
+
+#include <ctype.h>
+#include <string.h>
+#include <strings.h>
+
+bool mapping_is_set(const struct table_settings *settings)
+{
+    return settings->names != TABLE_NAMES_EXACT || settings->rename != NULL ||
+           settings->exclude != NULL || settings->include != NULL || settings->key_fields != NULL;
+}
+
+/* ---- names ---- */
+
+bool mapping_has_one_table(const struct config *config)
+{
+    return config->table.match == NULL && strchr(config->output_table, '{') == NULL;
+}
+
+char *mapping_pattern(const struct config *config, const char *topic)
+{
+    const struct table_settings *table = &config->table;
+
+    return table->match == NULL
+               ? mem_text(config->output_table)
+               : config_match_fill(table->match, config->output_table, table->names, topic);
+}
+
+char *mapping_table(enum table_names_setting names, const char *pattern, const char *topic)
+{
+    char *spelled = config_mapping_name(names, topic);
+    char *whole = mem_text(spelled);
+    char *rest;
+    char *table;
+
+    for (char *dot = whole; names != TABLE_NAMES_EXACT && (dot = strchr(dot, '.')) != NULL;) {
+        *dot = '_';
+    }
+    rest = config_topic_name(pattern, whole);
+    table = config_table_name(rest, spelled);
+    free(rest);
+    free(whole);
+    free(spelled);
+    return table;
+}
+
+char *mapping_topic_table(const struct config *config, const char *topic)
+{
+    char *pattern = mapping_pattern(config, topic);
+    char *table = mapping_table(config->table.names, pattern, topic);
+
+    free(pattern);
+    return table;
+}
+
+/* ---- entries ---- */
+
+typedef int compare_names(const char *a, const char *b, size_t size);
+
+/* The FIELD of an entry whose TABLE is `name`, or its end behind a dot; else NULL. */
+static const char *entry_behind(const char *entry, const char *name, compare_names *compare)
+{
+    for (;;) {
+        size_t size = strlen(name);
+
+        if (compare(entry, name, size) == 0 && entry[size] == '.') {
+            return entry + size + 1;
+        }
+        name = strchr(name, '.');
+        if (name == NULL) {
+            return NULL;
+        }
+        name++;
+    }
+}
+
+/* The FIELD of an entry whose TABLE is the topic or its table; else NULL. */
+static const char *entry_own_field(const struct mapping_scope *scope, const char *entry,
+                                   compare_names *compare)
+{
+    const struct config *config = scope->config;
+    const char *field = entry_behind(entry, scope->topic, compare);
+
+    if (field == NULL && strchr(entry, '.') != NULL) {
+        char *table = mapping_topic_table(config, scope->topic);
+
+        field = entry_behind(entry, table, compare);
+        free(table);
+    }
+    return field;
+}
+
+static const char *name_last_part(const char *name)
+{
+    const char *dot = strrchr(name, '.');
+
+    return dot == NULL ? name : dot + 1;
+}
+
+/* The root's name without quotes. PostgreSQL leaves out a schema of the search path. */
+static char *root_plain_name(const char *root)
+{
+    char *name = mem_print("%s%s", strchr(root, '.') == NULL ? "public." : "", root);
+    size_t size = 0;
+
+    for (const char *at = name; *at != '\0'; at++) {
+        if (*at != '"') {
+            name[size++] = *at;
+        }
+    }
+    name[size] = '\0';
+    return name;
+}
+
+/* The same for the root of the topic's table. The job needn't read the root's topic, so each part
+ * of the entry is tried as the end of that topic's name. */
+static const char *entry_root_field(const struct mapping_scope *scope, const char *entry,
+                                    compare_names *compare)
+{
+    const struct config *config = scope->config;
+    const int prefix = (int)(name_last_part(scope->topic) - scope->topic);
+    char *root = root_plain_name(scope->root);
+    char *in_server = mem_print("%.*s.%s", (int)strcspn(scope->topic, "."), scope->topic, root);
+    const char *field = entry_behind(entry, in_server, compare);
+
+    for (const char *at = entry, *dot; field == NULL && (dot = strchr(at, '.')) != NULL;
+         at = dot + 1) {
+        char *topic = mem_print("%.*s%.*s", prefix, scope->topic, (int)(dot - at), at);
+        char *table = mapping_topic_table(config, topic);
+
+        if (strcmp(name_last_part(table), name_last_part(root)) == 0) {
+            field = entry_own_field(&(struct mapping_scope){.config = config, .topic = topic},
+                                    entry, compare);
+        }
+        free(table);
+        free(topic);
+    }
+    free(in_server);
+    free(root);
+    return field;
+}
+
+/* The entry without its TABLE, if that is the topic's or its root's; else the whole entry. */
+static const char *entry_field(const struct mapping_scope *scope, const char *entry,
+                               compare_names *compare)
+{
+    const char *field = entry_own_field(scope, entry, compare);
+
+    if (field == NULL && scope->root != NULL) {
+        field = entry_root_field(scope, entry, compare);
+    }
+    return field != NULL ? field : entry;
+}
+
+/* A field's own name may have a dot, too. */
+static bool entry_names(const struct mapping_scope *scope, const char *entry, const char *field)
+{
+    return strstr(entry, field) != NULL &&
+           (strcmp(entry, field) == 0 || strcmp(entry_field(scope, entry, strncmp), field) == 0);
+}
+
+static struct strlist list_entries(const struct mapping_scope *scope, const char *list)
+{
+    struct strlist entries = config_mapping_entries(list);
+
+    for (size_t i = 0; list == scope->config->table.rename && i < entries.count; i++) {
+        (void)config_mapping_cut(entries.items[i]);
+    }
+    return entries;
+}
+
+/* Only `exclude` reaches partitions. The other lists would change the columns or the key of a table
+ * that an earlier release has filled. */
+static struct mapping_scope list_scope(struct mapping_scope scope, const char *list)
+{
+    const struct table_settings *settings = &scope.config->table;
+
+    if (list == settings->include || list == settings->rename || list == settings->key_fields) {
+        scope.root = NULL;
+    }
+    return scope;
+}
+
+bool mapping_lists(const struct mapping_scope *scope, const char *list, const char *field)
+{
+    const struct mapping_scope listed = list_scope(*scope, list);
+    struct strlist entries = list_entries(scope, list);
+    bool is_named = false;
+
+    for (size_t i = 0; !is_named && i < entries.count; i++) {
+        is_named = entry_names(&listed, entries.items[i], field);
+    }
+    strlist_deinit(&entries);
+    return is_named;
+}
+
+struct strlist mapping_fields(const struct mapping_scope *scope, const char *list)
+{
+    const struct mapping_scope listed = list_scope(*scope, list);
+    struct strlist entries = list_entries(scope, list);
+
+    for (size_t i = 0; i < entries.count; i++) {
+        const char *field = entry_field(&listed, entries.items[i], strncmp);
+
+        memmove(entries.items[i], field, strlen(field) + 1);
+    }
+    return entries;
+}
+
+char *mapping_misspelt(const struct mapping_scope *scope, const char *field)
+{
+    const struct table_settings *settings = &scope->config->table;
+    const char *lists[] = {settings->exclude, settings->include, settings->rename,
+                           settings->key_fields};
+    const struct mapping_scope own = {.config = scope->config, .topic = scope->topic};
+    char *spelled = config_mapping_name(settings->names, field);
+    char *found = NULL;
+
+    for (size_t l = 0; l < COUNT(lists); l++) {
+        struct strlist entries = mapping_fields(&own, lists[l]);
+
+        for (size_t i = 0; found == NULL && i < entries.count; i++) {
+            const char *meant = entry_field(&own, entries.items[i], strncasecmp);
+
+            if ((strcasecmp(meant, field) == 0 || strcasecmp(meant, spelled) == 0) &&
+                !mapping_lists(scope, lists[l], field) &&
+                !mapping_lists(scope, settings->exclude, field)) {
+                found = mem_text(entries.items[i]);
+            }
+        }
+        strlist_deinit(&entries);
+    }
+    free(spelled);
+    return found;
+}
+
+/* ---- fields ---- */
+
+char *mapping_column(const struct mapping_scope *scope, const char *field)
+{
+    struct strlist entries = config_mapping_entries(scope->config->table.rename);
+    const char *renamed = NULL;
+    const struct mapping_scope own = {.config = scope->config, .topic = scope->topic};
+    size_t longest = 0;
+    char *column;
+
+    for (size_t i = 0; i < entries.count; i++) {
+        char *entry = entries.items[i];
+        const char *name = config_mapping_cut(entry);
+
+        if (strlen(entry) > longest && entry_names(&own, entry, field)) {
+            longest = strlen(entry);
+            renamed = name;
+        }
+    }
+    column = renamed != NULL ? mem_text(renamed)
+                             : config_mapping_name(scope->config->table.names, field);
+    strlist_deinit(&entries);
+    return column;
+}
+
+bool mapping_excludes(const struct mapping_scope *scope, const char *field)
+{
+    const struct table_settings *settings = &scope->config->table;
+
+    return mapping_lists(scope, settings->exclude, field) ||
+           (settings->include != NULL && !mapping_lists(scope, settings->include, field));
+}
+
+struct strlist mapping_key_fields(const struct mapping_scope *scope)
+{
+    struct strlist entries = config_mapping_entries(scope->config->table.key_fields);
+    struct strlist own = {0};
+    struct strlist common = {0};
+
+    for (size_t i = 0; i < entries.count; i++) {
+        const char *field = entry_own_field(scope, entries.items[i], strncmp);
+
+        if (field != NULL) {
+            strlist_add(&own, mem_text(field));
+        } else if (strchr(entries.items[i], '.') == NULL) {
+            strlist_add(&common, mem_text(entries.items[i]));
+        }
+    }
+    strlist_deinit(&entries);
+    strlist_deinit(own.count > 0 ? &common : &own);
+    return own.count > 0 ? own : common;
+}

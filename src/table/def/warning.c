@@ -1,0 +1,227 @@
+#include "table/def/warning.h"
+
+#include "base/hash.h"
+#include "base/hash_set.h"
+#include "base/log.h"
+#include "base/mem.h"
+
+#include <assert.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { HOUR_MS = 3600 * 1000 };
+
+/* Ledgers and alerts have the names: never change one. Alerts on the first metric must stay quiet
+ * after an upgrade, so a new warning never joins it. Only there do warnings share a name. */
+const struct warning_row WARNINGS[WARNING_COUNT] = {
+    [WARN_DRIFT] = {"drift", WARNING_COPY_METRIC, WARNING_EACH_TIME},
+    [WARN_ERASED_VALUE] = {"erased-value", WARNING_COPY_METRIC, WARNING_HOURLY},
+    [WARN_UNKNOWN_OLD_KEY] = {"unknown-old-key", WARNING_COPY_METRIC, WARNING_HOURLY},
+    [WARN_ZERO_KEY] = {"zero-key", WARNING_COPY_METRIC, WARNING_HOURLY},
+    [WARN_UPDATE_WITHOUT_ROW] = {"update-without-row", WARNING_COPY_METRIC, WARNING_HOURLY},
+    [WARN_REPEATED_KEY_CHANGE] = {"repeated-key-change", WARNING_COPY_METRIC, WARNING_HOURLY},
+    [WARN_REPEATED_EVENTS] = {"repeated-events", WARNING_COPY_METRIC, WARNING_HOURLY},
+    [WARN_EXPIRED_RETRY] = {"expired-retry", WARNING_COPY_METRIC, WARNING_HOURLY},
+    [WARN_UNKNOWN_ENVELOPE] = {"unknown-envelope", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_SURPLUS_KEY_FIELD] = {"wrong-key", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_CONTRADICTED_KEY] = {"wrong-key", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_SERIAL_KEY] = {"wrong-key", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_CHANGE_AS_NEW_ROW] = {"wrong-key", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_SKIPPED_TOMBSTONES] = {"wrong-key", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_PARTIAL_KEY] = {"wrong-key", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_TIME_SPELLING] = {"wrong-key", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_CUT_VALUES] = {"narrow-column", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_REFUSED_NULL] = {"narrow-column", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_GUESSED_TYPE] = {"guessed-type", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_JSON_IN_STRING] = {"ambiguous-value", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_BASE64_DECIMAL] = {"ambiguous-value", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_UNKNOWN_ENCODING] = {"ambiguous-value", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_DECIMAL_AS_BYTES] = {"ambiguous-value", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_DROPPED_ZONE] = {"ambiguous-value", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_MISSING_ZONE] = {"ambiguous-value", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_UNKNOWN_UNIT] = {"ambiguous-value", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_NUMBER_AS_TIME] = {"ambiguous-value", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_LOST_TYPES] = {"ambiguous-value", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_UNLIKELY_TIME] = {"ambiguous-value", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_TRUNCATED_NAME] = {"name-clash", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_FIELD_TWICE] = {"name-clash", WARNING_COPY_METRIC, WARNING_ONCE},
+    [WARN_RESERVED_NAME] = {"name-clash", WARNING_COPY_METRIC, WARNING_ONCE},
+
+    [WARN_TEXT_VERSION] = {"text-version", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_MERGED_ROWS] = {"merged-rows", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_MERGED_RECORDS] = {"merged-records", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_DUPLICATES_STAY] = {"duplicates-stay", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_BOOLEAN_DELETED] = {"boolean-deleted", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_SPARED_ROWS] = {"spared-rows", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_MARKED_ROW_STAYS] = {"marked-row-stays", WARNING_TABLE_METRIC, WARNING_HOURLY},
+    [WARN_ROW_SECURITY] = {"row-security", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_PARTITION_AND_PARENT] = {"partition-and-parent", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_CASCADE] = {"cascade", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_TRIGGER] = {"trigger", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_TWO_KEY_FORMS] = {"two-key-forms", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_KEY_FORMAT] = {"key-format", WARNING_TABLE_METRIC, WARNING_EACH_TIME},
+    [WARN_WRITTEN_TWICE] = {"written-twice", WARNING_TABLE_METRIC, WARNING_EACH_TIME},
+
+    [WARN_TABLE_GONE] = {"table-gone", WARNING_TABLE_METRIC, WARNING_EACH_TIME},
+    [WARN_LATE_TABLE] = {"late-table", WARNING_TABLE_METRIC, WARNING_EACH_TIME},
+    [WARN_LATE_LEDGER_TABLE] = {"late-ledger-table", WARNING_TABLE_METRIC, WARNING_EACH_TIME},
+    [WARN_OTHER_TABLE] = {"other-table", WARNING_TABLE_METRIC, WARNING_EACH_TIME},
+    [WARN_MOVED_TOPIC] = {"moved-topic", WARNING_TABLE_METRIC, WARNING_EACH_TIME},
+
+    [WARN_UNKNOWN_FIELD] = {"unknown-field", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_UNKNOWN_EVENT_TYPE] = {"unknown-event-type", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_UNKNOWN_BRANCH] = {"unknown-branch", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_LATER_FORMAT] = {"later-format", WARNING_TABLE_METRIC, WARNING_EACH_TIME},
+    [WARN_RAW_VALUE] = {"raw-value", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_NEW_FIELD] = {"new-field", WARNING_TABLE_METRIC, WARNING_EACH_TIME},
+    [WARN_IMPOSSIBLE_COLUMN] = {"impossible-column", WARNING_TABLE_METRIC, WARNING_EACH_TIME},
+    [WARN_MISSPELT_COLUMN] = {"misspelt-column", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_ONLY_KEY] = {"only-key", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_FALSE_SCHEMA] = {"false-schema", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_MISSED_DEFAULT] = {"missed-default", WARNING_TABLE_METRIC, WARNING_EACH_TIME},
+    [WARN_MISSING_FIELD] = {"missing-field", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_RESET_COLUMN] = {"reset-column", WARNING_TABLE_METRIC, WARNING_ONCE},
+
+    [WARN_NULL_AS_DEFAULT] = {"null-as-default", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_SQL_NULL_AS_DEFAULT] = {"sql-null-as-default", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_PLACEHOLDER] = {"placeholder", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_SQL_PLACEHOLDER] = {"sql-placeholder", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_MIXED_FIELDS] = {"mixed-fields", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_NUMBER_AS_TEXT] = {"number-as-text", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_BYTES_AS_TEXT] = {"bytes-as-text", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_STRING_OR_BYTES] = {"string-or-bytes", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_SWAPPED_UUID] = {"swapped-uuid", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_CUT_TIME] = {"cut-time", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_INVALID_UTF8] = {"invalid-utf8", WARNING_TABLE_METRIC, WARNING_EACH_TIME},
+    [WARN_GUESSED_COLUMNS] = {"guessed-columns", WARNING_TABLE_METRIC, WARNING_EACH_TIME},
+    [WARN_COLUMN_TOO_NARROW] = {"column-too-narrow", WARNING_TABLE_METRIC, WARNING_ONCE},
+    [WARN_REFUSED_ALTER] = {"refused-alter", WARNING_TABLE_METRIC, WARNING_EACH_TIME},
+
+    [WARN_CHOSEN_KEY] = {"chosen-key", WARNING_NO_METRIC, WARNING_ONCE},
+    [WARN_JOINED_TOPICS] = {"joined-topics", WARNING_NO_METRIC, WARNING_ONCE},
+    [WARN_NO_MATCH] = {"no-match", WARNING_NO_METRIC, WARNING_ONCE},
+    [WARN_UNUSED_ENTRY] = {"unused-entry", WARNING_NO_METRIC, WARNING_EACH_TIME},
+    [WARN_LOST_EXCLUSION] = {"lost-exclusion", WARNING_NO_METRIC, WARNING_EACH_TIME},
+    [WARN_EMPTY_COLUMNS] = {"empty-columns", WARNING_NO_METRIC, WARNING_ONCE},
+    [WARN_DROPPED_KEYS] = {"dropped-keys", WARNING_NO_METRIC, WARNING_ONCE},
+    [WARN_DROPPED_HEADERS] = {"dropped-headers", WARNING_NO_METRIC, WARNING_ONCE},
+    [WARN_DECIMAL_AS_TEXT] = {"decimal-as-text", WARNING_NO_METRIC, WARNING_EACH_TIME},
+    [WARN_KEPT_NULL] = {"kept-null", WARNING_NO_METRIC, WARNING_ONCE},
+    [WARN_REPLACED_NUL] = {"replaced-nul", WARNING_NO_METRIC, WARNING_ONCE},
+    [WARN_NULL_IN_NEW_KEY] = {"null-in-new-key", WARNING_NO_METRIC, WARNING_EACH_TIME},
+    [WARN_SIMILAR_TABLE] = {"similar-table", WARNING_NO_METRIC, WARNING_EACH_TIME},
+    [WARN_UNUSED_TABLE] = {"unused-table", WARNING_NO_METRIC, WARNING_EACH_TIME},
+    [WARN_TABLE_WITHOUT_KEY] = {"table-without-key", WARNING_NO_METRIC, WARNING_EACH_TIME},
+    [WARN_NEW_TIME_COLUMN] = {"new-time-column", WARNING_NO_METRIC, WARNING_EACH_TIME},
+};
+
+static struct {
+    struct hash_set said[WARNING_COUNT]; /* their subjects */
+    int64_t renewal_ms;
+    struct pending_warning *pending;
+    size_t pending_count;
+    size_t given_count; /* of the pending ones, by warnings_pending */
+} state;
+
+enum warning warning_named(const char *name)
+{
+    enum warning warning = 0;
+
+    while (warning < WARNING_COUNT && strcmp(WARNINGS[warning].name, name) != 0) {
+        warning++;
+    }
+    return warning;
+}
+
+uint64_t warning_subject(const char *text)
+{
+    return hash_bytes(text, strlen(text));
+}
+
+/* ---- what was said ---- */
+
+bool warning_is_due(enum warning warning, uint64_t subject)
+{
+    return !hash_set_has(&state.said[warning], subject);
+}
+
+void warning_mute(enum warning warning, uint64_t subject)
+{
+    if (WARNINGS[warning].repeat != WARNING_EACH_TIME) {
+        hash_set_add(&state.said[warning], subject);
+    }
+}
+
+void warnings_renew(int64_t now_ms)
+{
+    if (now_ms < state.renewal_ms) {
+        return;
+    }
+    state.renewal_ms = now_ms + HOUR_MS;
+    for (enum warning warning = 0; warning < WARNING_COUNT; warning++) {
+        if (WARNINGS[warning].repeat == WARNING_HOURLY) {
+            hash_set_deinit(&state.said[warning]);
+        }
+    }
+}
+
+void warning_say(enum warning warning, uint64_t subject, const char *format, ...)
+{
+    va_list args;
+    char *text;
+    int size;
+
+    assert(warning < WARNING_COUNT);
+    if (!warning_is_due(warning, subject)) {
+        return;
+    }
+    warning_mute(warning, subject);
+    va_start(args, format);
+    size = vasprintf(&text, format, args);
+    va_end(args);
+    if (size < 0) {
+        text = mem_text(WARNINGS[warning].name);
+    }
+    log_warning("%s", text);
+    if (WARNINGS[warning].metric == WARNING_NO_METRIC) {
+        free(text);
+        return;
+    }
+    state.pending = mem_grow(state.pending, state.pending_count + 1, sizeof(*state.pending));
+    state.pending[state.pending_count++] = (struct pending_warning){warning, text};
+}
+
+/* ---- what the ledger still needs ---- */
+
+size_t warnings_pending(const struct pending_warning **items_out)
+{
+    *items_out = state.pending;
+    state.given_count = state.pending_count;
+    return state.pending_count;
+}
+
+void warnings_committed(void)
+{
+    for (size_t i = 0; i < state.pending_count; i++) {
+        if (i < state.given_count) {
+            free(state.pending[i].text);
+        } else {
+            state.pending[i - state.given_count] = state.pending[i];
+        }
+    }
+    state.pending_count -= state.given_count;
+    state.given_count = 0;
+}
+
+void warnings_reset(void)
+{
+    for (enum warning warning = 0; warning < WARNING_COUNT; warning++) {
+        hash_set_deinit(&state.said[warning]);
+    }
+    for (size_t i = 0; i < state.pending_count; i++) {
+        free(state.pending[i].text);
+    }
+    free(state.pending);
+    memset(&state, 0, sizeof(state));
+}

@@ -1,0 +1,469 @@
+#include "table/row/field_map.h"
+
+#include "base/log.h"
+#include "base/strbuf.h"
+#include "table/def/soft_delete.h"
+#include "table/row/row.h"
+
+#include <yyjson.h>
+
+enum { FIELDS_MAX = 4096 }; /* beyond that, the names are probably data */
+
+/* ---- memory ---- */
+
+struct field_map *field_map_new(const struct config *config, const struct dialect *dialect,
+                                const char *topic)
+{
+    struct field_map *map;
+
+    if (!mapping_is_set(&config->table)) {
+        return NULL;
+    }
+    map = mem_zero(sizeof(*map));
+    *map = (struct field_map){.config = config,
+                              .dialect = dialect,
+                              .scope = {.config = config, .topic = topic},
+                              .may_exclude =
+                                  config->table.exclude != NULL || config->table.include != NULL};
+    map->key_fields = mapping_key_fields(&map->scope);
+    return map;
+}
+
+static void mapped_fields_free(struct mapped_field **first)
+{
+    while (*first != NULL) {
+        struct mapped_field *field = *first;
+
+        *first = field->next;
+        free(field->name);
+        free(field->column_name);
+        free(field->misspelt);
+        free(field);
+    }
+}
+
+static void field_map_reset(struct field_map *map)
+{
+    for (size_t i = 0; i < FIELD_MAP_BUCKETS; i++) {
+        mapped_fields_free(&map->buckets[i]);
+    }
+    mapped_fields_free(&map->overflow);
+    free(map->is_spared);
+    map->is_spared = NULL;
+    map->count = 0;
+    map->has_included = false;
+}
+
+void field_map_free(struct field_map *map)
+{
+    if (map != NULL) {
+        field_map_reset(map);
+        strlist_deinit(&map->key_fields);
+        free(map);
+    }
+}
+
+/* ---- the table ---- */
+
+/* The index of the field's column, also if the field is excluded; def->count = there is none. */
+static size_t field_map_index(const struct field_map *map, const char *field)
+{
+    char *name = mapping_column(&map->scope, field);
+    const struct column *column = table_def_column(map->def, name, strlen(name), 0);
+
+    free(name);
+    return column == NULL ? map->def->count : (size_t)(column - map->def->columns);
+}
+
+static const struct table_key *field_map_find_key(const struct field_map *map)
+{
+    for (size_t k = 0; k < map->def->key_count; k++) {
+        const struct table_key *key = &map->def->keys[k];
+        bool agrees = key->count == map->key_fields.count;
+
+        for (size_t i = 0; agrees && i < key->count; i++) {
+            agrees = table_key_has(key, field_map_index(map, map->key_fields.items[i]));
+        }
+        if (agrees) {
+            return key;
+        }
+    }
+    return NULL;
+}
+
+static bool field_map_is_mark(const struct field_map *map, const char *name)
+{
+    return strcmp(name, CHANGE_DELETED_FIELD) == 0 &&
+           !soft_delete_is_ordinary_field(&map->config->table);
+}
+
+/* True: the column of that name is the version, the mark of a delete, or in the key. */
+static bool field_map_needs(const struct field_map *map, const char *name)
+{
+    const struct table_settings *settings = &map->config->table;
+    const struct table_def *def = map->def;
+    const struct column *column = def == NULL ? NULL : table_def_column(def, name, strlen(name), 0);
+
+    if (field_map_is_mark(map, name) ||
+        (settings->version != NULL && strcmp(name, settings->version) == 0)) {
+        return true;
+    }
+    return column != NULL &&
+           table_key_has(map->key != NULL ? map->key : row_usual_key(def, settings),
+                         (size_t)(column - def->columns));
+}
+
+/* output.table.include needn't name a field whose column is needed. */
+static bool field_map_leaves_out(const struct field_map *map, const char *field, const char *column)
+{
+    if (field_map_needs(map, column) || field_map_is_mark(map, field)) {
+        return mapping_lists(&map->scope, map->config->table.exclude, field);
+    }
+    return mapping_excludes(&map->scope, field);
+}
+
+/* Decides anew for the columns of the list's fields. */
+static void field_map_spare(struct field_map *map, const char *list, bool is_spared)
+{
+    struct strlist fields = mapping_fields(&map->scope, list);
+
+    for (size_t i = 0; i < fields.count; i++) {
+        size_t index = field_map_index(map, fields.items[i]);
+
+        if (index < map->def->count && map->def->columns[index].source == FROM_FIELD &&
+            field_map_leaves_out(map, fields.items[i], map->def->columns[index].name) ==
+                is_spared) {
+            map->is_spared[index] = is_spared;
+            map->has_included |= list == map->config->table.include;
+        }
+    }
+    strlist_deinit(&fields);
+}
+
+void field_map_bind(struct field_map *map, struct table_def *def)
+{
+    if (map == NULL) {
+        return;
+    }
+    field_map_reset(map);
+    map->scope = table_def_scope(def, map->config, map->scope.topic);
+    map->def = def;
+    map->key = def == NULL ? NULL : field_map_find_key(map);
+    if (def == NULL) {
+        return;
+    }
+    def->map = map;
+    map->is_spared = mem_array(def->count, sizeof(*map->is_spared));
+    for (size_t i = 0; map->config->table.include != NULL && i < def->count; i++) {
+        const struct column *column = &def->columns[i];
+        const enum table_key_setting key = map->config->table.key;
+        const bool is_copy = key == TABLE_KEY_KEY || key == TABLE_KEY_VALUE; /* takes no envelope */
+
+        map->is_spared[i] = column->source == FROM_FIELD && !field_map_needs(map, column->name) &&
+                            (is_copy || !change_is_envelope_name(column->name, column->name_size));
+    }
+    field_map_spare(map, map->config->table.exclude, true);
+    field_map_spare(map, map->config->table.include, false);
+    field_map_spare(map, map->config->table.rename, false);
+}
+
+static bool field_map_refuse_key(const struct field_map *map, struct err *err)
+{
+    const struct table_def *def = map->def;
+    struct buffer columns = {0};
+    struct buffer advice = {0};
+
+    for (size_t i = 0; i < map->key_fields.count; i++) {
+        char *name = mapping_column(&map->scope, map->key_fields.items[i]);
+        char *quoted = strbuf_quote(name, '"');
+
+        strbuf_list(&columns, ", ", "%s", quoted);
+        if (advice.size == 0 && table_def_column(def, name, strlen(name), 0) == NULL) {
+            strbuf_add(&advice, "add the column %s, and that key", quoted);
+        }
+        free(quoted);
+        free(name);
+    }
+    if (advice.size == 0 && def->dialect->is_ledger) {
+        strbuf_add(&advice, "fill a table with that primary key");
+    } else if (advice.size == 0) {
+        strbuf_add(&advice, "run: ALTER TABLE %s", def->postgres.primary_table);
+        if (def->postgres.primary_name != NULL) {
+            char *constraint = strbuf_quote(def->postgres.primary_name, '"');
+
+            strbuf_add(&advice, " DROP CONSTRAINT %s,", constraint);
+            free(constraint);
+        }
+        strbuf_add(&advice, " ADD PRIMARY KEY (%s)", strbuf_text(&columns));
+    }
+    err_set(err, ERR_SETTINGS, 0,
+            "output.table.key.fields: the table %s has no primary key or unique index (%s). Fix "
+            "the setting, or %s",
+            def->name, strbuf_text(&columns), strbuf_text(&advice));
+    buffer_deinit(&columns);
+    buffer_deinit(&advice);
+    return false;
+}
+
+/* Before a table is created, and for the mark of a delete, which needs no column. */
+static const char *field_map_lost_field(const struct field_map *map)
+{
+    const struct config *config = map->config;
+    struct strlist fields = mapping_fields(&map->scope, config->table.exclude);
+    const bool loses_mark = strlist_has(&fields, CHANGE_DELETED_FIELD) &&
+                            !soft_delete_is_ordinary_field(&config->table);
+    const char *lost = loses_mark ? CHANGE_DELETED_FIELD : NULL;
+
+    for (size_t i = 0; i < map->key_fields.count; i++) {
+        lost = strlist_has(&fields, map->key_fields.items[i]) ? map->key_fields.items[i] : lost;
+    }
+    for (size_t i = 0; config->table.version != NULL && i < fields.count; i++) {
+        char *column = mapping_column(&map->scope, fields.items[i]);
+
+        lost = strcmp(column, config->table.version) == 0 ? config->table.version : lost;
+        free(column);
+    }
+    strlist_deinit(&fields);
+    return lost;
+}
+
+bool field_map_check_table(const struct field_map *map, struct err *err)
+{
+    const struct table_def *def = map == NULL ? NULL : map->def;
+    const char *lost = map == NULL ? NULL : field_map_lost_field(map);
+
+    if (map != NULL && def == NULL && map->config->table.create_tables &&
+        map->config->table.key == TABLE_KEY_VALUE && map->key_fields.count == 0) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "output.table.key.fields names no field for the topic '%s', whose table is "
+                       "missing: add its key as TABLE.FIELD",
+                       map->scope.topic);
+    }
+    for (size_t i = 0; def != NULL && map->may_exclude && i < def->count; i++) {
+        const char *name = def->columns[i].name;
+        bool has_all = def->columns[i].source == FROM_VALUE || strcmp(name, "before") == 0 ||
+                       strcmp(name, "after") == 0;
+
+        if (has_all && !map->is_spared[i]) {
+            return err_set(err, ERR_SETTINGS, 0,
+                           "output.table.exclude and include can't go with the column %s of the "
+                           "table %s, which gets all fields: drop or rename that column",
+                           name, def->name);
+        }
+        if (map->is_spared[i] && field_map_needs(map, name)) {
+            lost = name;
+        }
+    }
+    if (lost != NULL) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "output.table.exclude: the topic '%s' needs %s as a key, a version or the "
+                       "mark of a delete. Take that field off the list",
+                       map->scope.topic, lost);
+    }
+    return def == NULL || map->key_fields.count == 0 || map->key != NULL ||
+           field_map_refuse_key(map, err);
+}
+
+/* ---- fields ---- */
+
+/* To hash all bytes would cost more than table_def_column does without a mapping. */
+static size_t name_bucket(const char *name, size_t size)
+{
+    const uint8_t *at = (const uint8_t *)name;
+
+    return size == 0 ? 0
+                     : (29 * size + (size_t)(at[0] + 3 * at[size / 2] + 7 * at[size - 1])) %
+                           FIELD_MAP_BUCKETS;
+}
+
+static inline const struct mapped_field *field_map_peek(const struct field_map *map,
+                                                        const char *name, size_t size)
+{
+    const struct mapped_field *field = map->buckets[name_bucket(name, size)];
+
+    while (field != NULL && (field->name_size != size || memcmp(field->name, name, size) != 0)) {
+        field = field->next;
+    }
+    return field;
+}
+
+/* Another field with the same column. Unless `object` is NULL, it is one of that object's. */
+static const struct mapped_field *field_map_rival(const struct field_map *map,
+                                                  const struct mapped_field *field,
+                                                  yyjson_val *object)
+{
+    for (size_t i = 0; i < FIELD_MAP_BUCKETS; i++) {
+        for (const struct mapped_field *other = map->buckets[i]; other != NULL;
+             other = other->next) {
+            if (other != field && !other->is_excluded &&
+                dialect_is_same_name(map->dialect, other->column_name, field->column_name) &&
+                (object == NULL || yyjson_obj_get(object, other->name) != NULL)) {
+                return other;
+            }
+        }
+    }
+    return NULL;
+}
+
+static bool field_map_renames_to(const struct field_map *map, const struct column *column)
+{
+    struct strlist fields = mapping_fields(&map->scope, map->config->table.rename);
+    bool is_found = false;
+
+    for (size_t i = 0; !is_found && i < fields.count; i++) {
+        is_found = strchr(fields.items[i], '.') == NULL && /* or it may be another table's */
+                   !field_map_leaves_out(map, fields.items[i], column->name) &&
+                   field_map_index(map, fields.items[i]) == (size_t)(column - map->def->columns);
+    }
+    strlist_deinit(&fields);
+    return is_found;
+}
+
+static struct mapped_field *field_map_learn(struct field_map *map, const char *name, size_t size)
+{
+    const struct config *config = map->config;
+    struct mapped_field *field = mem_zero(sizeof(*field));
+    char *column;
+
+    field->name = memcpy(mem_zero(size + 1), name, size);
+    field->name_size = size;
+    if (strlen(field->name) != size) { /* no column's name has a zero byte */
+        field->column_name = mem_text("");
+        return field;
+    }
+    column = field->column_name = mapping_column(&map->scope, field->name);
+    column[dialect_name_size(map->dialect, column, strlen(column))] = '\0';
+    field->is_in_exclude = mapping_lists(&map->scope, config->table.exclude, field->name);
+    field->is_excluded = field_map_leaves_out(map, field->name, column);
+    field->column = map->def == NULL ? NULL : table_def_column(map->def, column, strlen(column), 0);
+    if (field->is_excluded && field->column != NULL) {
+        /* Only now is it known that a column such as `source` isn't meant for the envelope. */
+        map->is_spared[field->column - map->def->columns] |=
+            change_is_envelope_name(column, strlen(column));
+        field->column = NULL;
+    }
+    field->misspelt = mapping_misspelt(&map->scope, field->name);
+    field->shares_column = !field->is_excluded &&
+                           (map->count < FIELDS_MAX || field->column != NULL) &&
+                           field_map_rival(map, field, NULL) != NULL;
+    field->is_in_rename = mapping_lists(&map->scope, config->table.rename, field->name);
+    field->is_displaced =
+        field->column != NULL && !field->is_in_rename && field_map_renames_to(map, field->column);
+    map->has_excluded |= field->is_excluded;
+    map->has_doubts |= field->shares_column || field->is_displaced || field->misspelt != NULL;
+    return field;
+}
+
+const struct mapped_field *field_map_find(struct field_map *map, const char *name, size_t size)
+{
+    const struct mapped_field *known = field_map_peek(map, name, size);
+    struct mapped_field **first;
+    struct mapped_field *field;
+
+    if (known != NULL) {
+        return known;
+    }
+    field = field_map_learn(map, name, size);
+    mapped_fields_free(&map->overflow);
+    first = &map->overflow;
+    if (map->count < FIELDS_MAX || (field->column != NULL && !field->shares_column)) {
+        first = &map->buckets[name_bucket(name, size)];
+        map->count++;
+    }
+    field->next = *first;
+    *first = field;
+    return field;
+}
+
+bool field_map_has(const struct field_map *map, const char *name)
+{
+    return field_map_peek(map, name, strlen(name)) != NULL;
+}
+
+bool field_map_includes_nothing(const struct field_map *map)
+{
+    return map != NULL && map->config->table.include != NULL && map->has_excluded &&
+           !map->has_included;
+}
+
+/* ---- a record ---- */
+
+/* Only the fields of one record stop the job. So `rename` can follow a field that the source has
+ * renamed, and a restart changes no verdict. */
+static bool field_map_check_names(struct field_map *map, yyjson_val *object, struct err *err)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(object);
+
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        const struct mapped_field *field =
+            field_map_find(map, change_json_name(name), yyjson_get_len(name));
+        const struct mapped_field *rival =
+            field->shares_column ? field_map_rival(map, field, object) : NULL;
+
+        if (rival != NULL) {
+            return err_set(err, ERR_DECISION, 0,
+                           "output.table: the fields %.100s and %.100s of the topic '%s' meet in "
+                           "the column %.100s. Name one of them in output.table.rename or exclude",
+                           rival->name, field->name, map->scope.topic, field->column_name);
+        }
+        if (field->misspelt != NULL && yyjson_obj_get(object, field->misspelt) == NULL) {
+            return err_set(
+                err, ERR_DECISION, 0,
+                "output.table.rename, exclude, include or key.fields has %.100s, but the topic "
+                "'%s' has the field %.100s. Spell the entry as topic and records do",
+                field->misspelt, map->scope.topic, field->name);
+        }
+        if ((field->is_displaced || field->shares_column) && !field->is_in_rename &&
+            field->column != NULL) {
+            warning_say(
+                WARN_MIXED_FIELDS, field->column->subject,
+                "%s: the mapping mixes the field %.100s with another one in the column %s. "
+                "In output.table.rename, give it another column, or this one if that is meant",
+                map->def->name, field->name, field->column_name);
+        }
+    }
+    return true;
+}
+
+/* True: the table needs this excluded field of the record's key, or would get it all the same. */
+static bool field_map_takes_key_field(const struct field_map *map, const struct mapped_field *field)
+{
+    const struct table_settings *settings = &map->config->table;
+    const struct table_def *def = map->def;
+
+    if (def != NULL && def->parts[FROM_KEY] != NULL) {
+        return field->is_in_exclude;
+    }
+    if (map->key_fields.count > 0) {
+        return false;
+    }
+    if (settings->key == TABLE_KEY_KEY) {
+        return field->is_in_exclude || def != NULL;
+    }
+    return field->is_in_exclude && settings->key == TABLE_KEY_AUTO &&
+           (def == NULL || row_usual_key(def, settings) != NULL);
+}
+
+bool field_map_check_record(struct field_map *map, const struct change *change, struct err *err)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(map->may_exclude ? change->key.json : NULL);
+
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        const struct mapped_field *field =
+            field_map_find(map, change_json_name(name), yyjson_get_len(name));
+
+        if (field->is_excluded && field_map_takes_key_field(map, field)) {
+            return err_set(err, ERR_DECISION, 0,
+                           "output.table.%s leaves out the field %.100s, which is in the keys of "
+                           "the topic '%s'. The table gets these keys: change the list",
+                           field->is_in_exclude ? "exclude" : "include", field->name,
+                           map->scope.topic);
+        }
+    }
+    map->has_records |= change->row.json != NULL;
+    /* Without a table, nobody may have asked for the fields yet. */
+    return (!map->has_doubts && map->def != NULL) ||
+           (field_map_check_names(map, change->key.json, err) &&
+            field_map_check_names(map, change->row.json, err) &&
+            field_map_check_names(map, change->before.json, err));
+}

@@ -1,0 +1,34 @@
+/* output.table.headers: the column kafka_headers gets a record's headers as a JSON object.
+ *
+ *     {"ce_type":"Paid","tag":["a","b"],"trace":{"base64":"AAE="},"empty":null}
+ *
+ * A name that comes several times has an array. A value that is no text has an object. Nothing is
+ * stored unasked, since headers may hold tokens. Main thread. */
+#ifndef HEADERS_H
+#define HEADERS_H
+
+#include "table/ddl/ddl.h"
+#include "table/value/cell.h"
+
+/* For a new definition: finds kafka_headers, if the setting asks for it. */
+void headers_define(struct table_def *def, const struct table_settings *settings);
+
+/* True: the setting asks for the column, and the table lacks it. */
+static inline bool headers_need_column(const struct table_def *def,
+                                       const struct table_settings *settings)
+{
+    return settings->headers == TABLE_HEADERS_STORE && def->parts[FROM_HEADERS] == NULL;
+}
+
+/* ERR_SETTINGS: the table lacks the column, and won't get it. */
+MUST_CHECK bool headers_check_table(const struct table_def *def,
+                                    const struct table_settings *settings, struct err *err);
+
+/* The JSON, which is in `room`; null = the record has no headers. */
+struct bytes headers_write(struct bytes headers, struct buffer *room);
+
+/* Says once that a table which keeps every record leaves the producer's headers out. */
+void headers_warn(const struct table_def *def, const struct table_settings *settings,
+                  struct bytes headers);
+
+#endif

@@ -1,0 +1,383 @@
+#include "table/row/row_builder.h"
+
+#include "base/log.h"
+#include "table/def/table_form.h"
+#include "table/row/version_guard.h"
+#include "table/def/soft_delete.h"
+
+#include <stdio.h>
+#include <yyjson.h>
+
+/* ---- memory ---- */
+
+void row_reserve(struct row *row, size_t count)
+{
+    if (count <= row->room) {
+        return;
+    }
+    row->cells = mem_grow(row->cells, count, sizeof(*row->cells));
+    row->others = mem_grow(row->others, count, sizeof(*row->others));
+    row->fields = mem_grow(row->fields, count, sizeof(*row->fields));
+    for (; row->room < count; row->room++) {
+        row->cells[row->room] = row->others[row->room] = (struct cell){0};
+    }
+}
+
+void row_deinit(struct row *row)
+{
+    for (size_t i = 0; i < row->room; i++) {
+        buffer_deinit(&row->cells[i].room);
+        buffer_deinit(&row->others[i].room);
+    }
+    free(row->cells);
+    free(row->others);
+    free(row->fields);
+    free(row->extras);
+    *row = (struct row){0};
+}
+
+/* ---- faults ---- */
+
+enum { SUBJECT_SHOWN = 64 }; /* bytes: any name of PostgreSQL fits */
+
+void row_refuse(struct row *row, const char *subject, const char *why)
+{
+    snprintf(row->fault, ROW_FAULT_SIZE, "%.*s: %s", err_fit(subject, SUBJECT_SHOWN), subject, why);
+}
+
+void row_warn_of_reset(const struct table_def *def, struct column *column)
+{
+    warning_say(WARN_MISSING_FIELD, column->subject,
+                "%s: a record has no field for the column %s, so its row loses the value that it "
+                "had there. To keep such values, set output.table.upsert = merge",
+                def->name, column->name);
+}
+
+bool row_refuse_schema_id(struct row *row, const struct change_part *part, const char *name)
+{
+    if (part->text.size <= 0 || part->text.at[0] != '\0') {
+        return false;
+    }
+    snprintf(row->fault, ROW_FAULT_SIZE,
+             "%s: begins with a schema registry's id: %s.format = registry reads it", name, name);
+    return true;
+}
+
+bool row_builder_refuse(struct row_builder *builder, const char *subject, const char *why)
+{
+    row_refuse(builder->row, subject, why);
+    return false;
+}
+
+bool row_builder_refuse_part(struct row_builder *builder, const struct change_part *part,
+                             const char *name)
+{
+    yyjson_doc *doc;
+    bool is_json;
+
+    if (change_part_is_null(part)) {
+        return row_builder_refuse(builder, name, "missing");
+    }
+    if (row_refuse_schema_id(builder->row, part, name)) {
+        return false;
+    }
+    doc = change_json_read(part->text);
+    is_json = doc != NULL || part->json != NULL;
+    yyjson_doc_free(doc);
+    return row_builder_refuse(builder, name, is_json ? "no JSON object" : "not JSON");
+}
+
+/* ---- what happens to the row ---- */
+
+/* Turns a flattened event with __deleted into a delete, unless a column gets that field, and so
+ * keeps deleted rows. Debezium writes the string "true". A boolean may be any producer's field, so
+ * it counts only in a record of Debezium's. */
+static void row_builder_read_flat_delete(struct row_builder *builder)
+{
+    const struct column *mark = builder->def->parts[FROM_DELETED];
+    struct change *change = builder->change;
+    struct row *row = builder->row;
+    yyjson_val *value = NULL;
+
+    if (soft_delete_is_ordinary_field(builder->source->settings) ||
+        (builder->finding == FIND_NOTHING &&
+         builder->source->settings->deletes != TABLE_DELETES_MARK)) {
+        return;
+    }
+    if (mark != NULL && mark == table_def_field_column(builder->def, CHANGE_DELETED_FIELD,
+                                                       strlen(CHANGE_DELETED_FIELD), 0)) {
+        value = row->fields[mark - builder->def->columns].json;
+    }
+    for (size_t i = 0; value == NULL && i < row->extra_count; i++) {
+        if (yyjson_equals_str(row->extras[i], CHANGE_DELETED_FIELD)) {
+            value = yyjson_obj_iter_get_val(row->extras[i]);
+            row->extras[i] = row->extras[--row->extra_count];
+        }
+    }
+    if (yyjson_equals_str(value, "true") || (change->is_debezium && yyjson_is_true(value))) {
+        change->op = CHANGE_DELETE;
+        change->before = change->row;
+        if (builder->finding != FIND_NOTHING) { /* a new row needs the values */
+            change->row = (struct change_part){.text.size = -1};
+        }
+    } else if (yyjson_is_true(value)) {
+        warning_say(WARN_BOOLEAN_DELETED, builder->def->subject,
+                    "%s: a boolean __deleted deletes no row, and is left out. For a delete, send "
+                    "the string \"true\", or a tombstone",
+                    builder->def->name);
+    }
+}
+
+/* True: output.table.deletes = ignore leaves the record out, even if its key doesn't fit. The
+ * delete of a change of a key still moves its row. */
+static bool make_ignored(struct row_builder *builder)
+{
+    const struct change *change = builder->change;
+    struct row *row = builder->row;
+
+    row->is_ignored = builder->source->settings->deletes == TABLE_DELETES_IGNORE &&
+                      !change_writes_row(change) &&
+                      (change->new_key.json == NULL || builder->finding == FIND_NOTHING);
+    if (row->is_ignored) {
+        row->op = ROW_SKIP;
+        row->key = NULL;
+        row->fault[0] = '\0';
+    }
+    return row->is_ignored;
+}
+
+static bool table_is_log(const struct table_def *def)
+{
+    return def->parts[FROM_VALUE] != NULL || table_def_column(def, "op", 2, 0) != NULL;
+}
+
+static bool make_new_row(struct row_builder *builder)
+{
+    const struct table_def *def = builder->def;
+    const struct table_settings *settings = builder->source->settings;
+    const enum change_op op = builder->change->op;
+
+    if (def->is_jdbc && (op == CHANGE_TOMBSTONE || op == CHANGE_TRUNCATE)) {
+        builder->row->op = ROW_SKIP;
+        builder->row->key = NULL;
+        builder->row->is_ignored = true;
+        return true;
+    }
+    if (op != CHANGE_WRITE && settings->key == TABLE_KEY_AUTO && !table_is_log(def)) {
+        warning_say(WARN_CHANGE_AS_NEW_ROW, builder->def->subject,
+                    "%s: an update or a delete became a new row, as the table has no primary key "
+                    "that a record's key can fill. For a copy of the source, set output.table.key "
+                    "= key; for a log of changes, output.table.key = none",
+                    def->name);
+    }
+    builder->row->op = ROW_WRITE;
+    builder->rules.is_log = true;
+    if (builder->row->key != NULL &&
+        !row_builder_fill_key(builder, builder->row->cells, &builder->change->key,
+                              &builder->change->row)) {
+        builder->row->key = NULL; /* PostgreSQL names the column that is missing */
+    }
+    return def->is_appended ? row_builder_fill_appended(builder) : row_builder_fill_values(builder);
+}
+
+/* True: the record is retried, and its delete can't spare the rows that are newer. */
+static bool row_builder_may_hit_newer(const struct row_builder *builder)
+{
+    return builder->source->is_retry &&
+           !version_guard_knows_age(builder->def->parts, builder->source->is_one_partition);
+}
+
+/* A process that has just begun may not have seen a second table yet. But ByLogicalTableRouter's
+ * field tells of them, too. */
+static bool row_builder_has_several_sources(const struct row_builder *builder)
+{
+    const struct source_table *source = builder->source->table;
+
+    return (source != NULL && source->has_several_sources) ||
+           table_def_field_column(builder->def, CHANGE_ROUTER_FIELD, strlen(CHANGE_ROUTER_FIELD),
+                                  0) != NULL;
+}
+
+static bool make_truncation(struct row_builder *builder)
+{
+    builder->row->op = ROW_TRUNCATE;
+    builder->row->key = NULL;
+    if (!builder->source->is_one_partition) {
+        return row_builder_refuse(
+            builder, "truncate",
+            "several partitions fill the table, so which records come before it "
+            "isn't known. Later rows may be there already: fill the table again. With a "
+            "PostgreSQL source, you can use repair --delete");
+    }
+    if (row_builder_has_several_sources(builder)) {
+        return row_builder_refuse(builder, "truncate",
+                                  "several source tables fill the table, and only one of them was "
+                                  "emptied. Delete that one's rows yourself");
+    }
+    if (row_builder_may_hit_newer(builder)) {
+        return row_builder_refuse(builder, "truncate", ROW_NO_AGE);
+    }
+    return row_builder_fill_deletion(builder, builder->row->cells);
+}
+
+static bool make_without_key(struct row_builder *builder)
+{
+    struct row *row = builder->row;
+
+    if (builder->change->op == CHANGE_TOMBSTONE) {
+        row->op = ROW_SKIP;
+        return true;
+    }
+    if (builder->change->op == CHANGE_DELETE) {
+        row->op = ROW_DELETE;
+        return row_builder_fill_before(builder, row->cells);
+    }
+    row->op = builder->change->op == CHANGE_UPDATE ? ROW_REPLACE : ROW_WRITE;
+    if (row->op == ROW_REPLACE) {
+        if (!row_builder_fill_before(builder, row->others)) {
+            return false;
+        }
+        row_builder_match(builder, &builder->change->row);
+    }
+    return row_builder_fill_values(builder);
+}
+
+/* If the rest of a record's key changes, the delete and the insert mean one row. They may be in two
+ * partitions, and then the delete or its tombstone may come last. */
+static void warn_of_partial_key(const struct row_builder *builder)
+{
+    struct table_def *def = builder->def;
+
+    if (!builder->source->is_one_partition && field_map_key(def) != NULL &&
+        yyjson_obj_size(builder->change->key.json) > builder->row->key->count) {
+        warning_say(WARN_PARTIAL_KEY, def->subject,
+                    "%s: a changed key may lose its row, since output.table.key.fields is only "
+                    "a part of it, and several partitions fill the table. Name the same fields "
+                    "in the connector's message.key.columns",
+                    def->name);
+    }
+}
+
+/* Debezium sends a change of a primary key as a delete and an insert, and the insert doesn't have
+ * the unchanged large values (TOAST). So the delete moves the row to its new key, and the insert
+ * finds it there. */
+static bool make_deletion(struct row_builder *builder)
+{
+    struct change *change = builder->change;
+    struct row *row = builder->row;
+
+    row->op = ROW_DELETE;
+    if (!row_builder_fill_key(builder, row->cells, &change->key, &change->before)) {
+        row->op = ROW_SKIP;
+        return row->fault[0] == '\0';
+    }
+    row_builder_warn_of_stand_in_key(builder);
+    if (change->new_key.json != NULL && row_builder_can_move(builder, &change->new_key)) {
+        if (row_builder_fill_key(builder, row->others, &change->new_key, &change->new_key) &&
+            row_builder_fill_deletion(builder, row->others)) {
+            row->op = ROW_MOVE;
+        }
+        row->fault[0] = '\0';
+    }
+    if (change->new_key.json != NULL) {
+        warn_of_partial_key(builder);
+        row_builder_mark_toast_in_before(builder);
+    }
+    return row_builder_fill_deletion(builder, builder->row->cells);
+}
+
+static bool keys_are_equal(const struct row *row)
+{
+    for (size_t i = 0; i < row->key->count; i++) {
+        struct bytes a = row->cells[row->key->columns[i]].text;
+        struct bytes b = row->others[row->key->columns[i]].text;
+
+        if (a.size != b.size || memcmp(a.at, b.at, (size_t)a.size) != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* An update may change a key column that comes from the value. Then `before` identifies the old
+ * row, which is deleted. */
+static bool make_upsert(struct row_builder *builder)
+{
+    struct change *change = builder->change;
+    struct row *row = builder->row;
+
+    row->op = ROW_WRITE;
+    if (!row_builder_fill_key(builder, row->cells, &change->key, &change->row)) {
+        return false;
+    }
+    row->may_have_new_key = row_builder_may_hide_key_change(builder);
+    if (change->op == CHANGE_UPDATE && change->before.json != NULL) {
+        if (row_builder_fill_key(builder, row->others, &change->key, &change->before) &&
+            !keys_are_equal(row) && row_builder_fill_deletion(builder, row->others)) {
+            row->op = ROW_REPLACE;
+        }
+        row->fault[0] = '\0';
+    }
+    return row_builder_fill_values(builder);
+}
+
+bool row_make(struct row *row, struct table_def *def, const struct row_source *source,
+              struct change *change)
+{
+    struct row_builder builder = {
+        .row = row,
+        .def = def,
+        .source = source,
+        .change = change,
+        .rules = {.def = def, .settings = source->settings, .change = change},
+    };
+
+    row_reserve(row, def->count + 1);
+    row->fault[0] = '\0';
+    row->culprit = NULL;
+    row->may_have_new_key = row->lacks_values = row->delete_follows = row->has_misfit = false;
+    row->is_insert = change->event != NULL && change->op == CHANGE_WRITE && !source->is_retry;
+    for (size_t i = 0; i < def->count; i++) {
+        row->cells[i].may_be_unchanged_toast = false;
+    }
+    change->is_debezium |= source->settings->types == TABLE_TYPES_DEBEZIUM;
+    row->has_usual_fields = source->is_matched;
+    if (!source->is_matched) {
+        row_builder_match(&builder, &change->row);
+    }
+    if (!row_builder_choose_key(&builder)) {
+        return make_ignored(&builder);
+    }
+    if (change->event == NULL && !(def->form & FORM_KEEPS_ENVELOPE)) {
+        row_builder_read_flat_delete(&builder);
+    }
+    if (make_ignored(&builder)) {
+        return true;
+    }
+    if (source->settings->upsert == TABLE_UPSERT_IGNORE && row->key == NULL &&
+        change_writes_row(change)) {
+        warning_say(WARN_DUPLICATES_STAY, def->subject,
+                    "%s: output.table.upsert = ignore leaves no duplicate out, since no key finds "
+                    "a record's row. Give the table a primary key, and set output.table.key",
+                    def->name);
+    }
+    if (builder.finding == FIND_NOTHING) {
+        return make_new_row(&builder);
+    }
+    if (change->op == CHANGE_TRUNCATE) {
+        return make_truncation(&builder);
+    }
+    if (builder.finding == FIND_BY_BEFORE) {
+        return make_without_key(&builder);
+    }
+    if (!row_builder_check_key(&builder) ||
+        !(change_writes_row(change) ? make_upsert(&builder) : make_deletion(&builder))) {
+        return false;
+    }
+    /* A version column protects newer rows from retries, but a delete has no version. */
+    if (row->op > ROW_WRITE && source->settings->version != NULL &&
+        row_builder_may_hit_newer(&builder)) {
+        return row_builder_refuse(&builder, "delete", ROW_NO_AGE);
+    }
+    return true;
+}

@@ -1,0 +1,460 @@
+/* Fills a row's cells from a change's fields, and from the record itself. */
+#include "table/row/row_builder.h"
+
+#include "base/log.h"
+#include "table/value/cell_fit.h"
+#include "table/def/table_form.h"
+#include "table/row/headers.h"
+#include "table/row/jdbc.h"
+#include "table/def/soft_delete.h"
+
+#include <yyjson.h>
+
+static void row_forget_fields(struct row *row, const struct table_def *def, size_t field_count)
+{
+    memset(row->fields, 0, def->count * sizeof(*row->fields));
+    row->extra_count = 0;
+    if (row->extra_room < field_count) {
+        row->extra_room = field_count;
+        row->extras = mem_grow(row->extras, field_count, sizeof(*row->extras));
+    }
+}
+
+void row_builder_match(struct row_builder *builder, const struct change_part *part)
+{
+    struct row *row = builder->row;
+    const struct field_type *type = part->type;
+    yyjson_obj_iter names = yyjson_obj_iter_with(part->json);
+    size_t near = 0;
+
+    row_forget_fields(row, builder->def, names.max);
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        const char *text = change_json_name(name);
+        struct column *column =
+            table_def_field_column(builder->def, text, yyjson_get_len(name), near);
+        const struct field_type *member =
+            type != NULL && names.idx <= type->count ? &type->members[names.idx - 1] : NULL;
+
+        if (column == NULL) {
+            if (!field_map_excludes(builder->def->map, text)) {
+                row->extras[row->extra_count++] = name;
+            }
+            continue;
+        }
+        if (member == NULL || member->name == NULL || strcmp(member->name, text) != 0) {
+            member = field_type_member(type, text);
+        }
+        near = (size_t)(column - builder->def->columns);
+        if (row->fields[near].json == NULL) { /* of two with one name, the first counts */
+            row->fields[near] =
+                (struct field){.json = yyjson_obj_iter_get_val(name), .type = member};
+        } else if (yyjson_obj_get(part->json, text) == row->fields[near].json &&
+                   !table_def_keeps_value(builder->def) && !builder->def->is_appended) {
+            warning_say(WARN_FIELD_TWICE, column->subject,
+                        "%s: a record has the same field twice, and the column %s gets the "
+                        "first value. A column kafka_value keeps both",
+                        builder->def->name, column->name);
+        }
+        if (column->source != FROM_FIELD && strcmp(text, CHANGE_DELETED_FIELD) != 0 &&
+            !jdbc_prefers_field(builder->def, column) && !builder->def->is_appended) {
+            warning_say(WARN_RESERVED_NAME, column->subject,
+                        "%s: the column %s gets a part of the record itself, and not the field of "
+                        "that name. To keep that field, rename it in the source",
+                        builder->def->name, column->name);
+        }
+        cell_note_field_name(builder->def, column,
+                             (struct bytes){.at = text, .size = (int64_t)yyjson_get_len(name)});
+        column->has_field = true;
+        near++;
+    }
+    if (builder->def->is_jdbc) {
+        jdbc_follow_schema(row, builder->def, builder->change, part);
+    }
+}
+
+void row_keep_usual(const struct row *row, struct table_def *def, const struct change *change)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(change->row.json);
+    bool may_keep = change->row.type == NULL;
+
+    table_def_forget_usual(def);
+    def->cache.usual_map = def->map;
+    for (size_t i = 0; i < row->extra_count; i++) {
+        may_keep &= !yyjson_is_null(yyjson_obj_iter_get_val(row->extras[i]));
+    }
+    def->cache.usual_fields = mem_array(names.max, sizeof(*def->cache.usual_fields));
+    for (yyjson_val *name; may_keep && (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        const char *text = change_json_name(name);
+        size_t size = yyjson_get_len(name);
+
+        def->cache.usual_fields[def->cache.usual_count++] =
+            (struct usual_field){.name = memcpy(mem_zero(size), text, size),
+                                 .name_size = size,
+                                 .is_excluded = field_map_excludes(def->map, text),
+                                 .column = table_def_field_column(def, text, size, names.idx - 1)};
+    }
+}
+
+bool row_match_usual(struct row *row, const struct table_def *def, const struct change *change)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(change->row.json);
+    const struct usual_field *usual = def->cache.usual_fields;
+
+    if (names.max == 0 || names.max != def->cache.usual_count || change->row.type != NULL ||
+        def->cache.usual_map != def->map) {
+        return false;
+    }
+    row_reserve(row, def->count + 1);
+    row_forget_fields(row, def, names.max);
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL; usual++) {
+        if (!yyjson_equals_strn(name, usual->name, usual->name_size)) {
+            return false;
+        }
+        if (usual->column == NULL) {
+            if (!usual->is_excluded) {
+                row->extras[row->extra_count++] = name;
+            }
+        } else if (row->fields[usual->column - def->columns].json == NULL) {
+            row->fields[usual->column - def->columns].json = yyjson_obj_iter_get_val(name);
+        }
+    }
+    return true;
+}
+
+static void cell_fill_deleted(struct cell *cell, const struct column *column, bool is_deleted)
+{
+    const char *word = is_deleted ? "true" : "false";
+
+    if (soft_delete_is_text(column)) {
+        cell->kind = CELL_TEXT;
+        cell->text = (struct bytes){.at = word, .size = (int64_t)strlen(word)};
+    } else {
+        cell_fill_integer(cell, is_deleted ? 1 : 0);
+    }
+}
+
+/* A name that PostgreSQL would refuse counts as none. */
+static struct bytes bytes_of_name(const char *name)
+{
+    const struct bytes text = {.at = name, .size = name == NULL ? -1 : (int64_t)strlen(name)};
+
+    return name != NULL && cell_fit_is_text(text) ? text : (struct bytes){.size = -1};
+}
+
+bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
+                           const struct column *column, bool in_key)
+{
+    struct change *change = builder->change;
+    const char *name;
+    struct bytes text = change->record->key;
+    const char *fault;
+
+    switch (column->source) {
+    case FROM_PARTITION:
+        cell_fill_integer(cell, change->partition);
+        return true;
+    case FROM_OFFSET:
+        cell_fill_integer(cell, change->record->offset);
+        return true;
+    case FROM_TIMESTAMP:
+        cell_fill_integer(cell, change->record->timestamp_ms);
+        return true;
+    case FROM_DELETED: /* in an append-only table, a delete is a row of its own */
+        cell_fill_deleted(cell, column,
+                          builder->finding == FIND_NOTHING && !change_writes_row(change) &&
+                              builder->source->settings->deletes == TABLE_DELETES_MARK);
+        return true;
+    case FROM_TOPIC:
+        text = (struct bytes){.at = change->topic, .size = (int64_t)strlen(change->topic)};
+        break;
+    case FROM_VALUE:
+    case FROM_RAW:
+        text = change_value(change);
+        break;
+    case FROM_SCHEMA:
+        text = bytes_of_name(change->schema_name);
+        break;
+    case FROM_HEADERS:
+        text = headers_write(change->record->headers, &cell->room);
+        break;
+    case FROM_KEY:
+    case FROM_FIELD:
+    case COLUMN_SOURCES:
+        break;
+    }
+    name = column->source == FROM_TOPIC ? "topic" : column->name + strlen("kafka_");
+    if (text.size < 0) {
+        bool is_needed = in_key || (!builder->def->dialect->checks_values && column->is_required &&
+                                    column->default_expr == NULL && builder->row->op == ROW_WRITE);
+
+        cell->kind = CELL_DEFAULT;
+        return !is_needed || row_builder_refuse(builder, name, "missing");
+    }
+    fault = cell_fill_text(cell, builder->def, column, in_key, text);
+    if (!builder->def->dialect->is_ledger && column->kind == COLUMN_BYTES) {
+        cell->kind = CELL_BYTES;
+    }
+    return fault == NULL || row_builder_refuse(builder, name, fault);
+}
+
+/* True: output.table.key says that the table is a copy of a source table. */
+static bool row_builder_is_copy(const struct row_builder *builder)
+{
+    enum table_key_setting setting = builder->source->settings->key;
+
+    return setting == TABLE_KEY_KEY || setting == TABLE_KEY_VALUE;
+}
+
+bool row_builder_leaves_out(const struct row_builder *builder, size_t index)
+{
+    const struct column *column = &builder->def->columns[index];
+    enum table_key_setting setting = builder->source->settings->key;
+    yyjson_val *json = builder->row->fields[index].json;
+    bool is_copy = row_builder_is_copy(builder);
+
+    if (json == NULL && field_map_spares(builder->def, index)) {
+        return true;
+    }
+    if (column->generation == GENERATED_NEVER && column->default_expr == NULL) {
+        return false;
+    }
+    if (column->generation == GENERATED_STORED) {
+        return true;
+    }
+    if (column->source != FROM_FIELD) {
+        return false; /* kafka_offset and the like always come from the record */
+    }
+    if (builder->def->is_jdbc && json != NULL && !yyjson_is_null(json)) {
+        return false;
+    }
+    /* Unless the table is a copy, the database fills a primary key that it can generate. */
+    if (!is_copy && table_key_has(table_def_primary(builder->def), index)) {
+        return column->generation != GENERATED_NEVER ||
+               (setting == TABLE_KEY_NONE && column->default_expr != NULL);
+    }
+    if (column->generation == GENERATED_NEVER) {
+        return false;
+    }
+    /* An identity column takes the field only if the record is a row of a source table. */
+    if (json == NULL || yyjson_is_null(json)) {
+        return true;
+    }
+    return !is_copy && (!builder->change->is_debezium || (builder->def->form & FORM_OWN_IDENTITY));
+}
+
+/* The source has dropped the column's NOT NULL, and output.alter.columns follows it at a null. If
+ * the field was never seen as required, the column may replace nulls on purpose. */
+static bool row_builder_drops_not_null(const struct row_builder *builder,
+                                       const struct column *column)
+{
+    const struct source_field *field;
+
+    if (!builder->source->may_alter) {
+        return false;
+    }
+    field = row_source_field(builder->source->table, builder->def, column);
+    return field != NULL && field->has_become_optional;
+}
+
+/* The cell for a field that is null. The column's default replaces the null, unless the record
+ * explicitly asks for NULL and the column allows it. */
+static enum cell_kind row_builder_null(const struct row_builder *builder, struct column *column)
+{
+    bool is_explicit = builder->change->is_debezium || builder->def->is_jdbc ||
+                       builder->source->settings->upsert == TABLE_UPSERT_MERGE;
+
+    if (column->default_expr == NULL || (is_explicit && !column->is_required)) {
+        return CELL_NULL;
+    }
+    if (builder->change->is_debezium && !builder->def->dialect->is_ledger) {
+        if (row_builder_drops_not_null(builder, column)) {
+            return CELL_NULL;
+        }
+        warning_say(WARN_REFUSED_NULL, column->subject,
+                    "%s: a null became the default of the column %s. It is NOT NULL. To "
+                    "keep nulls from now on, run: ALTER TABLE %s ALTER %s DROP NOT NULL",
+                    builder->def->name, column->name, builder->def->root_name, column->sql_name);
+    } else {
+        warning_say(WARN_NULL_AS_DEFAULT, column->subject,
+                    "%s: a null became the default of the column %s. %s", builder->def->name,
+                    column->name,
+                    column->is_required ? "It is NOT NULL"
+                                        : "With output.table.upsert = merge it would be NULL");
+    }
+    return CELL_DEFAULT;
+}
+
+/* The cell for a column whose field is missing. */
+static enum cell_kind row_builder_missing(const struct row_builder *builder)
+{
+    if (builder->finding != FIND_BY_KEY && builder->finding != FIND_BY_VALUE) {
+        return CELL_DEFAULT;
+    }
+    if (builder->source->settings->upsert == TABLE_UPSERT_MERGE) {
+        return CELL_KEPT;
+    }
+    return builder->source->settings->upsert == TABLE_UPSERT_IGNORE ? CELL_DEFAULT : CELL_MISSING;
+}
+
+static bool row_builder_is_version(const struct row_builder *builder, const struct column *column)
+{
+    const char *version = builder->source->settings->version;
+
+    return version != NULL && strcmp(version, column->name) == 0;
+}
+
+static bool row_builder_fill_field(struct row_builder *builder, struct cell *cell,
+                                   struct column *column, struct field field)
+{
+    bool is_version = row_builder_is_version(builder, column);
+    const char *fault = NULL;
+
+    /* A column such as `op` or `source` gets that member of the envelope. In a copy only the
+     * version column does: any other is a column that the source table has dropped. */
+    if (field.json == NULL && (is_version || !row_builder_is_copy(builder)) &&
+        change_is_envelope_name(column->name, column->name_size)) {
+        field.json = change_envelope_member(builder->change, column->name);
+        if (field.json != NULL && builder->def->map != NULL && builder->def->map->may_exclude &&
+            strcmp(column->name, "payload") == 0) {
+            return row_builder_refuse(
+                builder, column->name,
+                "this column would get the excluded fields, too: drop or rename it");
+        }
+    }
+    if (field.json == NULL) {
+        cell->kind = row_builder_missing(builder);
+    } else if (yyjson_is_null(field.json)) {
+        cell->kind = row_builder_null(builder, column);
+        /* The sinks' result depends on a setting that may be the worker's, so it isn't known. */
+        if (builder->def->is_jdbc && cell->kind == CELL_NULL && field.type != NULL &&
+            field.type->has_default) {
+            warning_say(WARN_KEPT_NULL, column->subject,
+                        "%s: a null stays NULL in the column %s, though its field has a default. A "
+                        "JDBC sink writes that default, unless replace.null.with.default is false",
+                        builder->def->name, column->name);
+        }
+        cell->may_be_unchanged_toast = builder->source->settings->upsert != TABLE_UPSERT_IGNORE &&
+                                       row_builder_null_may_be_toast(builder, column, field.type);
+    } else {
+        fault = cell_fill(cell, &builder->rules, column, false, field);
+    }
+    if (fault != NULL) {
+        builder->row->culprit = field.json;
+        return row_builder_refuse(builder, column->name, fault);
+    }
+    if (cell_has_value(cell)) {
+        return true;
+    }
+    if (cell->kind == CELL_UNAVAILABLE && row_builder_lacks_old_row(builder)) {
+        return row_builder_refuse(builder, column->name, ROW_NO_OLD_VALUE);
+    }
+    builder->row->lacks_values |= cell->kind == CELL_UNAVAILABLE;
+    if (is_version) {
+        return row_builder_refuse(builder, column->name, "missing, and it is output.table.version");
+    }
+    /* NOT NULL. PostgreSQL checks that itself. */
+    if (!builder->def->dialect->checks_values && column->is_required &&
+        column->default_expr == NULL && !cell_keeps_old_value(cell)) {
+        return row_builder_refuse(
+            builder, builder->change->row.json == NULL ? "value" : column->name, "missing");
+    }
+    return true;
+}
+
+bool row_builder_fill_values(struct row_builder *builder)
+{
+    const struct change_part *value = &builder->change->row;
+    struct row *row = builder->row;
+    bool has_fields = yyjson_is_obj(value->json) || change_part_is_null(value);
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < builder->def->count; i++) {
+        struct column *column = &builder->def->columns[i];
+
+        if (table_key_has(row->key, i)) {
+            continue;
+        }
+        if (row_builder_leaves_out(builder, i)) {
+            row->cells[i].kind = CELL_ABSENT;
+        } else if (column->source != FROM_FIELD &&
+                   (row->fields[i].json == NULL || !jdbc_prefers_field(builder->def, column))) {
+            ok = row_builder_fill_part(builder, &row->cells[i], column, false);
+        } else if (!has_fields) {
+            ok = row_builder_refuse_part(builder, value, "value");
+        } else {
+            ok = row_builder_fill_field(builder, &row->cells[i], column, row->fields[i]);
+        }
+        if (ok && row_builder_is_version(builder, column)) {
+            cell_note_version(&row->cells[i], builder->def, column);
+        }
+    }
+    return ok;
+}
+
+/* Fills kafka_offset and the like for a delete. A soft delete stores them in the row, and a retry
+ * compares them with the row's. */
+static bool row_builder_fill_kafka_columns(struct row_builder *builder, struct cell *cells)
+{
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < builder->def->count; i++) {
+        const struct column *column = &builder->def->columns[i];
+
+        if (column->generation == GENERATED_STORED || table_key_has(builder->row->key, i)) {
+            continue;
+        }
+        if (column->source == FROM_DELETED) {
+            cell_fill_deleted(&cells[i], column, true);
+        } else if (column->source != FROM_FIELD && column->source <= FROM_KEY) {
+            ok = row_builder_fill_part(builder, &cells[i], column, false);
+        }
+    }
+    return ok;
+}
+
+bool row_builder_fill_deletion(struct row_builder *builder, struct cell *cells)
+{
+    for (size_t i = 0; i < builder->def->count; i++) {
+        if (!table_key_has(builder->row->key, i)) {
+            cells[i].kind = builder->def->columns[i].generation == GENERATED_NEVER &&
+                                    !field_map_spares(builder->def, i)
+                                ? CELL_NULL
+                                : CELL_ABSENT;
+        }
+    }
+    return row_builder_fill_kafka_columns(builder, cells);
+}
+
+bool row_builder_fill_before(struct row_builder *builder, struct cell *cells)
+{
+    const struct change_part *before = &builder->change->before;
+    bool has_value = false;
+
+    row_builder_match(builder, before);
+    for (size_t i = 0; i < builder->def->count; i++) {
+        struct column *column = &builder->def->columns[i];
+        struct field field = builder->row->fields[i];
+        const char *fault = NULL;
+
+        cells[i].kind = row_builder_leaves_out(builder, i) ? CELL_ABSENT : CELL_KEPT;
+        if (field.json == NULL || column->source != FROM_FIELD || cells[i].kind == CELL_ABSENT) {
+            continue;
+        }
+        cells[i].kind = CELL_NULL;
+        if (!yyjson_is_null(field.json)) {
+            fault = cell_fill(&cells[i], &builder->rules, column, false, field);
+        }
+        if (fault != NULL) {
+            builder->row->culprit = field.json;
+            return row_builder_refuse(builder, column->name, fault);
+        }
+        cells[i].kind = cells[i].kind == CELL_UNAVAILABLE ? CELL_KEPT : cells[i].kind;
+        has_value |= cells[i].kind != CELL_KEPT;
+    }
+    if (!has_value) {
+        return row_builder_refuse(builder, "before",
+                                  "missing, and the record has no key: the source's table needs a "
+                                  "primary key, or " CELL_WHOLE_ROWS);
+    }
+    return row_builder_fill_kafka_columns(builder, cells);
+}

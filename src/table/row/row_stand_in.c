@@ -1,0 +1,288 @@
+/* PostgreSQL's log lacks a part of each row, unless the table has REPLICA IDENTITY FULL. Debezium's
+ * events then have stand-ins that look like values:
+ *
+ *     `after` of an update     null for an unchanged large value whose type has no placeholder
+ *     `before` of an update    null; or as that of a delete, if the update has changed a column of
+ *                              the index that REPLICA IDENTITY names
+ *     `before` of a delete     null, zero, "" or the default for each column outside the key
+ *     the key of a delete      the same, if REPLICA IDENTITY names an index without its columns */
+#include "table/row/row_builder.h"
+
+#include "base/advice.h"
+#include "base/log.h"
+#include "base/text.h"
+
+#include <yyjson.h>
+
+/* ---- a null for a large value ---- */
+
+/* Strings, bytes and maps have a placeholder, and most other types are small. */
+static bool type_may_lack_placeholder(const struct column *column, const struct field_type *type)
+{
+    if (type == NULL) {
+        return column->is_list || column->kind == COLUMN_OTHER || column->kind == COLUMN_BITS ||
+               column->kind == COLUMN_GEOMETRY;
+    }
+    return type->kind == FIELD_LIST || type->kind == FIELD_STRUCT || type->kind == FIELD_BITS ||
+           type->kind == FIELD_GEOMETRY;
+}
+
+/* A flattened event may be an update, and so is the insert of a change of a key. */
+bool row_builder_null_may_be_toast(const struct row_builder *builder, const struct column *column,
+                                   const struct field_type *type)
+{
+    const struct change *change = builder->change;
+
+    if (builder->row->key == NULL || !type_may_lack_placeholder(column, type) ||
+        row_part_field(builder->def, &change->before, column).json != NULL ||
+        !change_is_from_postgres(change)) {
+        return false;
+    }
+    return change->op == CHANGE_UPDATE || change->event == NULL ||
+           change_old_key(change->record).size >= 0;
+}
+
+/* For the delete of a change of a key. Its insert may find no old row to compare with: the row
+ * isn't moved, or PostgreSQL's rows are looked up before the batch is written. */
+void row_builder_mark_toast_in_before(struct row_builder *builder)
+{
+    const struct table_def *def = builder->def;
+    bool is_from_postgres = change_is_from_postgres(builder->change);
+
+    for (size_t i = 0; is_from_postgres && i < def->count; i++) {
+        struct field old = row_part_field(def, &builder->change->before, &def->columns[i]);
+
+        builder->row->cells[i].may_be_unchanged_toast =
+            old.json == NULL && type_may_lack_placeholder(&def->columns[i], old.type) &&
+            row_part_name(def, &builder->change->before, &def->columns[i]) != NULL;
+    }
+}
+
+void row_warn_of_null(const struct table_def *def, struct column *column)
+{
+    if (warning_is_due(WARN_ERASED_VALUE, column->subject)) {
+        warning_say(WARN_ERASED_VALUE, column->subject,
+                    "%s: an update's null erases a large value in the column %s. The source may "
+                    "still have that value: for such types Debezium also sends null if an update "
+                    "didn't touch it. Set REPLICA IDENTITY FULL in the source. Then "
+                    "a new snapshot brings lost values back, or: %s",
+                    def->name, column->name, advice_command("repair").text);
+    }
+}
+
+/* ---- a key that is wider than the source's ---- */
+
+static bool builder_key_has(const struct row_builder *builder, size_t column)
+{
+    const struct table_def *def = builder->def;
+
+    return row_part_field(def, &builder->change->key, &def->columns[column]).json != NULL;
+}
+
+/* Without the setting, the log says once which key the job takes. If the job's rule is undecided,
+ * output_table_store sees has_used_source_key, and stops the job. */
+static bool builder_takes_record_key(const struct row_builder *builder)
+{
+    enum partitioned_key setting = builder->source->settings->partitioned_key;
+    enum partitioned_key rule = builder->source->partitioned_key;
+    bool is_record = rule == PARTITIONED_KEY_AUTO || rule == PARTITIONED_KEY_RECORD;
+    const char *table = builder->def->name;
+
+    if (setting != PARTITIONED_KEY_AUTO) {
+        return setting == PARTITIONED_KEY_RECORD;
+    }
+    if (builder->def->cache.has_used_source_key) {
+        return is_record;
+    }
+    builder->def->cache.has_used_source_key = true;
+    if (is_record) {
+        log_notice("%s: the records' key lacks a column that the table is partitioned by, and "
+                   "identifies a row without it. If several rows may share a record's key, set "
+                   "output.table.partitioned.key = primary",
+                   table);
+    } else if (rule == PARTITIONED_KEY_PRIMARY) {
+        log_notice("%s: the whole primary key identifies a row in this job. If no two rows of the "
+                   "source share a record's key, you may set output.table.partitioned.key = record",
+                   table);
+    }
+    return is_record;
+}
+
+/* Any other column may be there because the record's key doesn't identify a row: the connector's
+ * message.key.columns can name a part of the source's key. Rows would then overwrite each other. */
+const struct table_key *row_builder_source_key(struct row_builder *builder,
+                                               const struct table_key *key)
+{
+    struct table_def *def = builder->def;
+    struct table_key *own = &def->cache.source_key;
+    size_t size = yyjson_obj_size(builder->change->key.json);
+    size_t found = 0;
+
+    if (key == NULL || size == 0 || size >= key->count || key == field_map_key(def) ||
+        !change_is_from_postgres(builder->change)) {
+        return key;
+    }
+    for (size_t i = 0; i < key->count; i++) {
+        const struct column *column = &def->columns[key->columns[i]];
+
+        if (builder_key_has(builder, key->columns[i])) {
+            found++;
+        } else if (!column->is_partition_key || column->source != FROM_FIELD) {
+            return key;
+        }
+    }
+    if (found != size || !builder_takes_record_key(builder)) {
+        return key;
+    }
+    own->columns = mem_grow(own->columns, size, sizeof(*own->columns));
+    own->count = 0;
+    for (size_t i = 0; i < key->count; i++) {
+        if (builder_key_has(builder, key->columns[i])) {
+            own->columns[own->count++] = key->columns[i];
+        }
+    }
+    return own;
+}
+
+/* Zero in each of Debezium's encodings. */
+static bool json_is_zero(yyjson_val *json)
+{
+    yyjson_val *value = yyjson_is_obj(json) ? yyjson_obj_get(json, "value") : json; /* a decimal */
+    const char *text = yyjson_is_raw(value) ? yyjson_get_raw(value) : yyjson_get_str(value);
+
+    if (text == NULL) {
+        return yyjson_is_false(json);
+    }
+    text += strncmp(text, "1970-01-01", strlen("1970-01-01")) == 0 ? strlen("1970-01-01") : 0;
+    return text[strspn(text, "0.:-TZ")] == '\0' || strcmp(text, "AA==") == 0;
+}
+
+static bool builder_may_lack_old_value(const struct row_builder *builder,
+                                       const struct column *column)
+{
+    const struct change *change = builder->change;
+    struct field old = row_part_field(builder->def, &change->before, column);
+
+    if (change->op == CHANGE_UPDATE) {
+        return old.json == NULL || json_is_zero(old.json);
+    }
+    return json_is_zero(old.json) || (old.type != NULL && old.type->has_default);
+}
+
+bool row_builder_check_key(struct row_builder *builder)
+{
+    struct table_def *def = builder->def;
+    const struct table_key *key = builder->row->key;
+    const struct change *change = builder->change;
+
+    /* A single column that matches no field gets the record's whole key. */
+    if ((change->op != CHANGE_UPDATE && change->op != CHANGE_DELETE) ||
+        yyjson_obj_size(change->key.json) == 0 ||
+        (key->count == 1 && builder->finding == FIND_BY_KEY)) {
+        return true;
+    }
+    for (size_t i = 0; i < key->count; i++) {
+        const struct column *column = &def->columns[key->columns[i]];
+        const struct source_field *field;
+
+        if (column->source != FROM_FIELD || builder_key_has(builder, key->columns[i]) ||
+            !change_is_from_postgres(change) || !builder_may_lack_old_value(builder, column)) {
+            continue;
+        }
+        field = row_source_field(builder->source->table, builder->def, column);
+        /* A zero in an update's `before` is more likely true, from REPLICA IDENTITY FULL. */
+        if (field != NULL && field->has_left_key &&
+            builder->source->settings->key == TABLE_KEY_KEY &&
+            (change->op == CHANGE_DELETE || change->before.json == NULL)) {
+            return row_builder_refuse(builder, column->name,
+                                      "a column of the table's key that the record's key has lost. "
+                                      "Give the table the primary key that its source has now");
+        }
+        warning_say(WARN_UNKNOWN_OLD_KEY, def->subject,
+                    "%s: the table's key has the column %s, which the records' key lacks, and "
+                    "an event may not tell its old value. Then a delete misses its row, and an "
+                    "update of that column adds a row. Give the table its source's primary "
+                    "key, or set REPLICA IDENTITY FULL in the source",
+                    def->name, column->name);
+    }
+    return true;
+}
+
+/* ---- a key that the log lacks ---- */
+
+/* The log has an old key only if a column of the REPLICA IDENTITY has changed. An index for that
+ * has only NOT NULL columns. So if the table has just one of them, the index is the key. */
+bool row_builder_may_hide_key_change(const struct row_builder *builder)
+{
+    const struct change *change = builder->change;
+    const struct field_type *type = change->row.type;
+    size_t required = 0;
+
+    if (change->op != CHANGE_UPDATE || change->before.json != NULL || builder->source->is_retry) {
+        return false;
+    }
+    for (size_t i = 0; type != NULL && i < type->count && required < 2; i++) {
+        required += type->members[i].is_required ? 1 : 0;
+    }
+    /* A column that the records' key lacks has its own warning. */
+    return (type == NULL || required >= 2) && yyjson_obj_size(change->key.json) > 0 &&
+           warning_is_due(WARN_UNKNOWN_OLD_KEY, builder->def->subject) &&
+           change_is_from_postgres(change);
+}
+
+void row_warn_of_spared(struct table_def *def, const char *topic)
+{
+    char shown[TEXT_SHOWN_SIZE];
+
+    warning_say(WARN_SPARED_ROWS, def->subject,
+                "%s: a truncate has left the rows of other topics, such as '%s'. If that is "
+                "an earlier topic of the same source table, delete the rows that have it in "
+                "kafka_topic. See oncesink-events(7), Several sources in one table",
+                def->name, text_shown(topic, shown));
+}
+
+void row_warn_of_no_row(struct table_def *def)
+{
+    warning_say(
+        WARN_UPDATE_WITHOUT_ROW, def->subject,
+        "%s: an update has found no row with its key, and has added one. If the source's table "
+        "has REPLICA IDENTITY USING INDEX, the update may have changed the key, and the old "
+        "row stays: set REPLICA IDENTITY FULL there. Otherwise the job hasn't got the row's "
+        "insert, as without a snapshot or from a compacted topic. See "
+        "oncesink-troubleshooting(7), When the copy may be wrong",
+        def->name);
+}
+
+/* With the default REPLICA IDENTITY a key of zero is true, and all other fields are stand-ins. With
+ * FULL it is true as well, but no event tells FULL from an index. */
+void row_builder_warn_of_stand_in_key(struct row_builder *builder)
+{
+    const struct change *change = builder->change;
+    yyjson_obj_iter keys = yyjson_obj_iter_with(change->key.json);
+    yyjson_obj_iter fields = yyjson_obj_iter_with(change->before.json);
+    yyjson_val *zero;
+
+    do {
+        zero = yyjson_obj_iter_next(&keys);
+    } while (zero != NULL && !json_is_zero(yyjson_obj_iter_get_val(zero)));
+    if (zero == NULL || !change_is_from_postgres(change)) {
+        return;
+    }
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&fields)) != NULL;) {
+        yyjson_val *value = yyjson_obj_iter_get_val(name);
+        const char *text = change_json_name(name);
+
+        /* The fields that a transform adds begin with two underscores. */
+        if ((yyjson_is_raw(value) || yyjson_is_str(value)) && !json_is_zero(value) &&
+            yyjson_obj_get(change->key.json, text) == NULL && strncmp(text, "__", 2) != 0 &&
+            warning_is_due(WARN_ZERO_KEY, builder->def->subject)) {
+            warning_say(WARN_ZERO_KEY, builder->def->subject,
+                        "%s: a delete's key has zero or nothing for %.63s. If the source's table "
+                        "has REPLICA IDENTITY USING INDEX, and that index lacks this column, "
+                        "Debezium has made the key up, and deletes miss their rows or hit others. "
+                        "Then set REPLICA IDENTITY FULL there; %s finds the wrong rows. Otherwise "
+                        "all is well",
+                        builder->def->name, change_json_name(zero), advice_command("compare").text);
+        }
+    }
+}

@@ -1,0 +1,31 @@
+/* A near miss: the field firstName has no column, and the column firstname or first_name has no
+ * field. Each upsert would erase that column.
+ *
+ *     near_miss_find ─► the run fails, as for DDL ─► near_miss_judge ─► the job stops
+ *                                                          └─► it goes on; target_warnings.c warns
+ * Main thread. */
+#ifndef NEAR_MISS_H
+#define NEAR_MISS_H
+
+#include "table/target/stored_mapping.h"
+
+/* The names are equal but for case and separators. */
+bool near_miss_names(const char *a, const char *b);
+
+/* After row_make. True: target->near_miss has a column that isn't judged yet. */
+bool near_miss_find(const struct targets *targets, struct target *target, const struct row *row);
+
+/* The same for a record of a sample, also if no upsert would erase the column. */
+void near_miss_find_in_sample(const struct targets *targets, struct target *target,
+                              const struct change *change);
+
+/* ERR_SETTINGS: the column has values, which the job must not give up. `has_batch`: the table has
+ * got rows from this job. */
+MUST_CHECK bool near_miss_judge(const struct targets *targets, struct target *target,
+                                bool has_batch, const struct table_catalog *catalog,
+                                struct err *err);
+
+/* After the target's table was created: warns if `other`, in its schema, has nearly its name. */
+void near_miss_warn_of_table(const struct target *target, const char *name, const char *other);
+
+#endif

@@ -1,0 +1,483 @@
+#include "table/target/target.h"
+
+#include "base/log.h"
+#include "base/search.h"
+#include "base/strbuf.h"
+#include "base/strlist.h"
+#include "config/config_format.h"
+#include "protocol/rows.h"
+#include "table/ddl/append.h"
+#include "table/def/table_form.h"
+#include "table/row/headers.h"
+#include "table/row/jdbc.h"
+#include "table/def/soft_delete.h"
+#include "table/target/stored_mapping.h"
+
+#include <ctype.h>
+#include <yyjson.h>
+
+enum { RANKS_MAX = 32 };
+
+/* ---- names ---- */
+
+static void name_add(struct buffer *name, const char *part)
+{
+    char *cut =
+        mem_print("%.*s", (int)dialect_name_size(&DIALECT_POSTGRES, part, strlen(part)), part);
+    bool is_plain = !isdigit((unsigned char)cut[0]) &&
+                    cut[strspn(cut, "abcdefghijklmnopqrstuvwxyz_0123456789")] == '\0';
+    char *quoted = strbuf_quote(cut, '"');
+
+    strbuf_list(name, ".", "%s", is_plain ? cut : quoted);
+    free(quoted);
+    free(cut);
+}
+
+char *target_name_in_database(const char *schema, const char *table)
+{
+    struct buffer name = {0};
+
+    if (schema != NULL) {
+        name_add(&name, schema);
+    }
+    name_add(&name, table);
+    return strbuf_take(&name);
+}
+
+/* A dot in the setting separates schema and table. A dot in a topic's name doesn't. */
+static void target_name(struct target *target, const struct targets *targets, const char *topic)
+{
+    char *pattern = mapping_pattern(targets->config, topic);
+    bool is_ledger = targets->dialect->is_ledger;
+    const char *dot = strchr(pattern, '.');
+    char *before = mem_print("%.*s", dot == NULL ? 0 : (int)(dot - pattern), pattern);
+    char *schema = mapping_table(targets->config->table.names, before, topic);
+    char *table =
+        mapping_table(targets->config->table.names, dot == NULL ? pattern : dot + 1, topic);
+    bool has_schema = schema[0] != '\0';
+    char *quoted;
+
+    if (!is_ledger) {
+        target->name = target_name_in_database(has_schema ? schema : NULL, table);
+        target->schema = has_schema ? strbuf_quote(schema, '"') : NULL;
+    } else if (has_schema || dot == pattern) {
+        target->name = mem_print("%s.%s", schema, table);
+    } else {
+        target->name = mem_text(table);
+    }
+    quoted = strbuf_quote(is_ledger ? target->name : table, '"');
+    target->sql_name =
+        target->schema != NULL ? mem_print("%s.%s", target->schema, quoted) : mem_text(quoted);
+    free(quoted);
+    free(pattern);
+    free(before);
+    free(schema);
+    free(table);
+}
+
+/* ---- the list of targets ---- */
+
+static void target_free(struct target *target)
+{
+    free(target->name);
+    free(target->sql_name);
+    free(target->schema);
+    free(target->near_miss.field);
+    strlist_deinit(&target->topics);
+    strlist_deinit(&target->warnings.left_out);
+    table_def_free(target->def);
+    ddl_deinit(&target->ddl);
+    alter_deinit(&target->alter);
+    change_schemas_deinit(&target->schemas);
+    free(target);
+}
+
+static struct target *targets_add(struct targets *targets, const char *topic)
+{
+    struct target *target = mem_zero(sizeof(*target));
+
+    target_name(target, targets, topic);
+    target->is_taken_over = targets->config->start_takeover;
+    for (size_t i = 0; i < targets->count; i++) {
+        const char *name = targets->items[i]->name;
+
+        if (dialect_is_same_name(targets->dialect, name, target->name)) {
+            target_free(target);
+            return targets->items[i];
+        }
+    }
+    target->index = targets->count;
+    target->alter.settings = &targets->config->table;
+    target->schemas.has_string_keys = targets->config->key_format != NULL &&
+                                      strcmp(targets->config->key_format, FORMAT_STRING) == 0;
+    targets->items = mem_grow(targets->items, targets->count + 1, sizeof(*targets->items));
+    targets->items[targets->count++] = target;
+    return target;
+}
+
+struct targets *targets_new(const struct config *config)
+{
+    struct targets *targets = mem_zero(sizeof(*targets));
+
+    targets->config = config;
+    targets->mapping_id = stored_mapping_id(config);
+    targets->dialect = config->database != NULL ? &DIALECT_POSTGRES : &DIALECT_SQLITE;
+    /* A table with a fixed name is a target even if input.topics' pattern matches nothing yet. */
+    if (mapping_has_one_table(config)) {
+        (void)targets_add(targets, "");
+    }
+    for (size_t i = 0; i < config->input_topics.count; i++) {
+        (void)targets_find(targets, config->input_topics.items[i]);
+    }
+    return targets;
+}
+
+void targets_free(struct targets *targets)
+{
+    if (targets == NULL) {
+        return;
+    }
+    if (targets->entries_due_ms != 0) { /* no further record comes */
+        targets->entries_due_ms = INT64_MIN;
+        targets_warn_of_entries(targets);
+    }
+    for (size_t i = 0; i < targets->count; i++) {
+        target_free(targets->items[i]);
+    }
+    for (size_t i = 0; i < targets->topic_count; i++) {
+        field_map_free(targets->topics[i]->map);
+        drift_deinit(&targets->topics[i]->drift);
+        repeats_reset(&targets->topics[i]->repeats, NULL);
+        event_types_reset(&targets->topics[i]->types, NULL);
+        free(targets->topics[i]);
+    }
+    strlist_deinit(&targets->judged_entries);
+    free(targets->items);
+    free(targets->topics);
+    free(targets);
+}
+
+struct topic_target *targets_find_topic(struct targets *targets, const char *topic)
+{
+    struct target *target;
+    struct topic_target *added;
+    struct search search = {.until = targets->topic_count};
+
+    while (search_next(&search)) {
+        int order = strcmp(targets->topics[search.at]->topic, topic);
+
+        if (order == 0) {
+            return targets->topics[search.at];
+        }
+        search_narrow(&search, order < 0);
+    }
+    target = targets_add(targets, topic);
+    strlist_add(&target->topics, mem_text(topic));
+    targets->topics = mem_grow(targets->topics, targets->topic_count + 1, sizeof(*targets->topics));
+    memmove(&targets->topics[search.at + 1], &targets->topics[search.at],
+            (targets->topic_count++ - search.at) * sizeof(*targets->topics));
+    added = targets->topics[search.at] = mem_zero(sizeof(*added));
+    added->topic = target->topics.items[target->topics.count - 1];
+    added->target = target;
+    added->map = added->drift.map = field_map_new(targets->config, targets->dialect, added->topic);
+    field_map_bind(added->map, target->def);
+    return added;
+}
+
+struct target *targets_find(struct targets *targets, const char *topic)
+{
+    return targets_find_topic(targets, topic)->target;
+}
+
+void targets_unpublish(struct targets *targets)
+{
+    for (size_t i = 0; targets != NULL && i < targets->topic_count; i++) {
+        targets->topics[i]->is_published = false;
+    }
+}
+
+/* ---- definitions ---- */
+
+/* For a partitioned table, Debezium's snapshot sends each row twice: to the partition's topic, and
+ * to the parent table's topic. */
+static void targets_warn_of_bases(const struct targets *targets, struct table_def *def)
+{
+    for (size_t i = 0; def != NULL && def->postgres.bases != NULL && i < targets->count; i++) {
+        const struct target *base = targets->items[i];
+
+        if (base->def != NULL && table_def_is_part_of(def, base->def)) {
+            warning_say(WARN_PARTITION_AND_PARENT, def->subject,
+                        "%s is a part of %s, and the job fills both. If both topics have its rows, "
+                        "as after a snapshot of Debezium, they come twice: leave the whole table's "
+                        "topic out with input.topics.exclude",
+                        def->name, base->def->name);
+        }
+    }
+}
+
+/* Raises the child's rank above those of its parents. True: it has changed. */
+static bool targets_rank_child(const struct targets *targets, struct target *child)
+{
+    size_t before = child->rank;
+
+    if (child->def == NULL || yyjson_arr_size(child->def->postgres.parents) == 0) {
+        return false;
+    }
+    for (size_t i = 0; i < targets->count; i++) {
+        struct target *parent = targets->items[i];
+
+        if (parent->def != NULL && table_def_refers_to(child->def, parent->def)) {
+            parent->is_parent = true;
+            if (table_def_cascades_from(child->def, parent->def)) {
+                child->cascading_parent = parent;
+            }
+            child->rank = child->rank > parent->rank ? child->rank : parent->rank + 1;
+        }
+    }
+    return child->rank != before;
+}
+
+/* In a cycle of foreign keys the ranks would rise for ever, so the loop ends after RANKS_MAX
+ * passes. */
+void targets_rank(struct targets *targets)
+{
+    bool has_changed = targets->needs_ranks;
+
+    for (size_t i = 0; has_changed && i < targets->count; i++) {
+        targets->items[i]->rank = 0;
+        targets->items[i]->is_parent = false;
+        targets->items[i]->cascading_parent = NULL;
+        targets_warn_of_bases(targets, targets->items[i]->def);
+    }
+    for (size_t pass = 0; has_changed && pass < RANKS_MAX; pass++) {
+        has_changed = false;
+        for (size_t i = 0; i < targets->count; i++) {
+            has_changed |= targets_rank_child(targets, targets->items[i]);
+        }
+    }
+    targets->needs_ranks = false;
+}
+
+bool target_define(struct targets *targets, struct target *target, struct table_def *def)
+{
+    if (def != NULL && target->def != NULL && strcmp(def->text, target->def->text) == 0) {
+        table_def_free(def);
+        return false;
+    }
+    if (def != NULL && (target->def == NULL || def->form != target->def->form)) {
+        for (size_t i = 0; i < target->topics.count; i++) { /* for keeps_old_forms */
+            targets_find_topic(targets, target->topics.items[i])->is_published = false;
+        }
+    }
+    if (def != NULL) {
+        jdbc_define(def, &targets->config->table);
+        soft_delete_define(def, &targets->config->table);
+        append_define(def, &targets->config->table);
+        headers_define(def, &targets->config->table);
+    }
+    target->warnings.is_created |=
+        target->def == NULL && target->needs_ddl && targets->config->table.create_tables;
+    alter_reset(&target->alter);
+    table_def_inherit(def, target->def);
+    table_def_free(target->def);
+    target->def = def;
+    for (size_t i = 0; i < target->topics.count; i++) {
+        field_map_bind(targets_find_topic(targets, target->topics.items[i])->map, def);
+    }
+    target->warnings.is_empty_told = false; /* a new column may stay empty, too */
+    target->warnings.records = 0;
+    target->warnings.left_out_hash = 0;
+    targets->needs_ranks = true;
+    return true;
+}
+
+static bool target_check_sharing(const struct targets *targets, struct target *target,
+                                 struct err *err)
+{
+    const uint64_t subject = warning_subject(target->name);
+
+    if (target->topics.count < 2 || strchr(targets->config->output_table, '{') == NULL) {
+        return true;
+    }
+    if (targets->config->table.match != NULL) { /* a router often joins shards */
+        warning_say(
+            WARN_JOINED_TOPICS, subject,
+            "output.table.match joins the topics '%s' and '%s' in the same table, %s. If it "
+            "has a key, their records with equal keys replace each other",
+            target->topics.items[0], target->topics.items[1], target->name);
+        return true;
+    }
+    return err_set(
+        err, ERR_SETTINGS, 0,
+        "output.table = %s gives the topics '%s' and '%s' the same table, %s. Give them a job "
+        "each, with another output.table; if they shall share it, write its name in "
+        "output.table",
+        targets->config->output_table, target->topics.items[0], target->topics.items[1],
+        target->name);
+}
+
+bool target_check(struct targets *targets, struct target *target, struct err *err)
+{
+    const struct table_settings *settings = &targets->config->table;
+    const struct table_def *def = target->def;
+    bool takes_something = settings->create_columns;
+
+    if (!target_check_sharing(targets, target, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < target->topics.count; i++) {
+        if (!field_map_check_table(targets_find_topic(targets, target->topics.items[i])->map,
+                                   err)) {
+            return false;
+        }
+    }
+    if (def == NULL) {
+        return true;
+    }
+    if (!def->dialect->is_ledger &&
+        table_def_column(def, ROWS_DELETES, strlen(ROWS_DELETES), 0) != NULL) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "output.table: the job needs the name " ROWS_DELETES " for itself: rename "
+                       "that column of the table %s",
+                       def->name);
+    }
+    if (!soft_delete_check(def, settings, err) || !append_check_table(def, settings, err) ||
+        !headers_check_table(def, settings, err)) {
+        return false;
+    }
+    if (settings->version != NULL &&
+        table_def_column(def, settings->version, strlen(settings->version), 0) == NULL) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "output.table.version: the table %s has no column %s: add it, or fix the "
+                       "setting",
+                       def->name, settings->version);
+    }
+    for (size_t i = 0; i < def->count; i++) {
+        takes_something |= def->columns[i].generation == GENERATED_NEVER ||
+                           table_key_has(table_def_primary(def), i);
+    }
+    return takes_something ||
+           err_set(err, ERR_SETTINGS, 0,
+                   "output.table: the table %s has no column that a record could fill", def->name);
+}
+
+void target_begin_run(struct target *target)
+{
+    target->needs_ddl = false;
+    free(target->near_miss.field);
+    target->near_miss.field = NULL;
+    target->run_records = 0;
+    ddl_deinit(&target->ddl);
+    target->warnings.new_tombstones = 0;
+    target->warnings.last_record = 0;
+}
+
+bool target_check_created(struct target *target, struct err *err)
+{
+    target->needs_ddl = false;
+    if (target->def == NULL) {
+        return err_set(err, ERR_DECISION, 0,
+                       "output.create.tables: the job can't find the table %s that it has created; "
+                       "name its schema in output.table",
+                       target->name);
+    }
+    for (size_t i = 0; target->ddl.is_for_columns && i < target->ddl.count; i++) {
+        const struct ddl_column *column = &target->ddl.columns[i];
+
+        if (column->kind != FIELD_ANY &&
+            table_def_column(target->def, column->name, strlen(column->name), 0) == NULL) {
+            return err_set(err, ERR_DECISION, 0,
+                           "output.create.columns: the table %s didn't get the column %s: add it "
+                           "yourself, or leave the setting out",
+                           target->name, column->name);
+        }
+    }
+    return true;
+}
+
+/* A number of SQLite would round such a value. */
+static void target_warn_of_decimals(const struct target *target)
+{
+    struct buffer names = {0};
+    char *first = NULL;
+
+    for (size_t i = 0; i < target->ddl.count; i++) {
+        const struct ddl_column *column = &target->ddl.columns[i];
+
+        if ((column->kind == FIELD_DECIMAL || column->kind == FIELD_VARIABLE_DECIMAL) &&
+            !column->is_list && (!column->is_guessed || column->is_key)) {
+            strbuf_list(&names, ", ", "%s", column->name);
+            first = first != NULL ? first : strbuf_quote(column->name, '"');
+        }
+    }
+    if (first != NULL) {
+        warning_say(WARN_DECIMAL_AS_TEXT, 0,
+                    "%s has these numbers as text, to keep all their digits: %s. So 9.50 sorts "
+                    "after 1200.00. To compare them, write: SELECT max(CAST(%s AS NUMERIC)) FROM "
+                    "%s WHERE CAST(%s AS NUMERIC) > 100",
+                    target->name, names.at, first, target->sql_name, first);
+    }
+    buffer_deinit(&names);
+    free(first);
+}
+
+/* The job can't tell whose sink it has replaced. */
+static void target_warn_of_times(const struct target *target)
+{
+    struct buffer names = {0};
+
+    for (size_t i = 0; i < target->ddl.count; i++) {
+        const struct ddl_column *column = &target->ddl.columns[i];
+
+        if (column->kind >= FIELD_DATE && column->kind <= FIELD_ZONED_TIME && !column->is_part) {
+            strbuf_list(&names, ", ", "%s", column->name);
+        }
+    }
+    if (names.size > 0) {
+        warning_say(WARN_NEW_TIME_COLUMN, 0,
+                    "%s has new time columns: %s. Confluent's JDBC sink can't write Debezium's "
+                    "times into them. Before you hand back to that sink, give them its types",
+                    target->name, names.at);
+    }
+    buffer_deinit(&names);
+}
+
+void target_warn_of_new_columns(const struct target *target, const struct dialect *dialect)
+{
+    if (dialect->is_ledger) {
+        target_warn_of_decimals(target);
+    } else if (target->is_taken_over) {
+        target_warn_of_times(target);
+    }
+    for (size_t i = 0; i < target->ddl.count; i++) {
+        if (target->ddl.columns[i].misses_default) {
+            warning_say(
+                WARN_MISSED_DEFAULT, 0,
+                "%s: the new column %s is NULL in the older rows, though its field has a default. "
+                "A JDBC sink would give them that value. If they need it, update them yourself",
+                target->name, target->ddl.columns[i].name);
+        }
+    }
+    if (target->ddl.has_lost_types) {
+        warning_say(
+            WARN_GUESSED_COLUMNS, 0,
+            "%s: Debezium's records have no schema with its types, so those of the new "
+            "columns are guessed: times are numbers there. Let the connector write JSON with "
+            "schemas or Avro, or create the table with the source's types and set "
+            "output.table.types = debezium",
+            target->name);
+    }
+}
+
+struct change_schemas *target_schemas(struct target *target)
+{
+    return target->def != NULL && (target->def->form & FORM_KEEPS_ENVELOPE) ? NULL
+                                                                            : &target->schemas;
+}
+
+char *target_statement(const struct targets *targets, const struct target *target)
+{
+    return ddl_statement(&target->ddl, target->def,
+                         target->def != NULL ? target->def->name : target->sql_name,
+                         targets->dialect);
+}

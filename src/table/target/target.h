@@ -1,0 +1,174 @@
+/* A *target* is a table that output.table fills. This file knows which topic goes to which.
+ *
+ *     targets_find ─► the catalog is asked ─► target_define ─► rows are built
+ *                           ▲                                       │ table or column missing
+ *                           └───────── the DDL is run ◄─────────────┘
+ *
+ * Main thread. */
+#ifndef TARGET_H
+#define TARGET_H
+
+#include "table/change/repeats.h"
+#include "table/ddl/alter.h"
+#include "table/ddl/ddl.h"
+#include "table/ddl/event_types.h"
+#include "table/row/row.h"
+#include "table/target/drift.h"
+
+/* State for the warnings about columns without a field, and fields without a column. */
+struct target_warnings {
+    int64_t records;         /* with fields, so far */
+    struct strlist left_out; /* fields without a column that the log has named */
+    uint64_t left_out_hash;  /* of the last record's fields without a column */
+    bool has_batch;          /* a batch with fields has ended since the start */
+    bool is_created;         /* by this process */
+    bool is_key_judged;
+    bool is_empty_told;     /* of columns without a field, under this definition */
+    bool has_events;        /* change events were seen: tombstones only repeat deletes */
+    int64_t tombstones;     /* skipped since the start */
+    int64_t new_tombstones; /* skipped in this run */
+    size_t last_record;     /* index of this run's last record with fields, plus 1; 0 = none */
+};
+
+struct target {
+    size_t index;          /* among the targets */
+    char *name;            /* see target_name_in_database; unquoted in the ledger */
+    char *sql_name;        /* in quotes, since it may be an SQL keyword */
+    char *schema;          /* in quotes; NULL = none is named */
+    struct strlist topics; /* that fill it */
+    bool is_taken_over;    /* from another sink: input.start.takeover */
+    bool is_compacted;     /* the brokers say so of these topics; asked before any DDL */
+    bool has_upsert; /* the ledger says that the job has written a row; false = not asked yet */
+
+    struct table_def *def; /* NULL = it is missing, or the catalog wasn't asked yet */
+    int64_t asked_ms;      /* when the catalog was asked, CLOCK_MONOTONIC; 0 = never */
+    size_t rank;           /* above the ranks of the targets that its foreign keys refer to */
+    bool is_parent;        /* another target's foreign key refers to it */
+    const struct target *cascading_parent; /* one whose deletes change its rows; or NULL */
+
+    bool needs_ddl; /* the last run has failed, as the table or columns are missing or too narrow */
+    struct ddl ddl; /* the missing columns */
+    struct alter alter; /* the columns that are too narrow */
+    size_t run_records; /* that this run has read for it so far */
+    struct change_schemas schemas;
+    struct target_warnings warnings;
+    struct {
+        char *field; /* NULL = this run has found none (near_miss.h) */
+        size_t column;
+        bool has_shared_batch; /* members may have written rows, which this ledger needn't know */
+    } near_miss;
+};
+
+struct topic_target {
+    char *topic;
+    struct target *target;
+    struct field_map *map; /* NULL = there is no mapping */
+    struct drift drift;
+    struct repeats repeats;
+    struct event_types types;
+    bool is_loaded;    /* these three have what the ledger has, unless they have changed since */
+    bool is_published; /* oncesink_source has the description in `drift`, too */
+};
+
+struct targets {
+    const struct config *config;
+    const struct dialect *dialect;
+    struct target **items;
+    size_t count;
+    struct topic_target **topics; /* by name */
+    size_t topic_count;
+    enum partitioned_key partitioned_key; /* the job's, for the setting's `auto` (table_form.h) */
+    uint64_t mapping_id;                  /* as stored_mapping_id */
+    bool hides_moves;                     /* as stored_mapping_hides_moves */
+    bool needs_ranks;                     /* a definition has changed */
+    bool has_mysql; /* some topic is from MySQL or MariaDB, and the log has said so */
+
+    /* For targets_warn_of_entries. */
+    size_t read_topics;
+    int64_t entries_due_ms; /* no entry waits beyond it; 0 = none waits */
+    struct strlist judged_entries;
+};
+
+/* With a target for each topic that the settings have now. `config` is borrowed. */
+struct targets *targets_new(const struct config *config);
+void targets_free(struct targets *targets); /* accepts NULL */
+
+/* The topic's table, which is added if it is new. */
+struct target *targets_find(struct targets *targets, const char *topic);
+struct topic_target *targets_find_topic(struct targets *targets, const char *topic);
+
+/* All topics need to be compared with oncesink_source again. Accepts NULL. */
+void targets_unpublish(struct targets *targets);
+
+/* Gives the target a definition. Takes `def`; NULL = the table is missing. If the definition is
+ * unchanged, the old one stays, so no warning is repeated. True: the definition has changed. */
+bool target_define(struct targets *targets, struct target *target, struct table_def *def);
+
+/* Brings `rank`, `is_parent` and `cascading_parent` up to date. */
+void targets_rank(struct targets *targets);
+
+/* Checks the target against the settings. ERR_SETTINGS: the job can't fill this table. */
+MUST_CHECK bool target_check(struct targets *targets, struct target *target, struct err *err);
+
+/* After needs_ddl: the table or columns must be created. Otherwise columns must be altered. */
+static inline bool target_needs_creating(const struct target *target)
+{
+    return target->def == NULL || ddl_has_columns(&target->ddl);
+}
+
+/* Forgets what the last run has found. */
+void target_begin_run(struct target *target);
+
+/* Call it after the DDL has run and the target was defined again. ERR_DECISION: the table or a
+ * column is still missing. */
+MUST_CHECK bool target_check_created(struct target *target, struct err *err);
+
+/* After the DDL has run: warns if column types were guessed, because Debezium's records had no
+ * schema with their logical types. Also warns of a column that `misses_default`, of decimals
+ * that compare as text, and of time columns after a takeover. */
+void target_warn_of_new_columns(const struct target *target, const struct dialect *dialect);
+
+/* The schema cache to pass to change_read; NULL for a table with FORM_KEEPS_ENVELOPE. */
+struct change_schemas *target_schemas(struct target *target);
+
+/* The DDL that creates the missing table or columns; the caller frees it. */
+char *target_statement(const struct targets *targets, const struct target *target);
+
+/* A name as PostgreSQL reads it, and as struct rows_table has it; the caller frees it. `schema` may
+ * be NULL. */
+char *target_name_in_database(const char *schema, const char *table);
+
+/* ---- target_form.c ---- */
+
+/* Looks for change events of a form that the job doesn't read, such as MongoDB's or Canal's. False:
+ * the record is a bad one, and row->fault says why. Otherwise it may warn, once for the table. */
+bool target_takes_form(struct target *target, const struct table_settings *settings,
+                       const struct change *change, struct row *row);
+
+/* False: the names of its fields show that the value is no such event. */
+bool target_may_be_envelope(struct yyjson_val *value);
+
+/* ---- target_warnings.c ---- */
+
+/* Notes that the record at `index` has become `row`. Logs new fields that have no column. */
+void target_warnings_row(struct target *target, const struct table_settings *settings,
+                         const struct change *change, const struct row *row, size_t index);
+
+/* After a run that has succeeded: warns of skipped tombstones, and of columns that stay empty. */
+void target_warnings_end(struct target *target, const struct batch *batch,
+                         const struct records *records);
+
+/* After such a run, too, since the advice depends on the source that the events have told. */
+void targets_warn_of_cascades(struct targets *targets);
+
+/* The names of the row's fields, for a message; the caller frees them. */
+char *target_field_names(const struct change *change);
+
+/* ---- target_entries.c ---- */
+
+/* After a run that has succeeded: warns if output.table.match fits no topic. Warns once of each
+ * entry of the mapping that has matched no field. That waits for a minute, or for targets_free, if
+ * a topic without records may have it. */
+void targets_warn_of_entries(struct targets *targets);
+
+#endif

@@ -1,0 +1,110 @@
+/* A cell is the value that one column of a row gets from a record's field. Main thread. */
+#ifndef CELL_H
+#define CELL_H
+
+#include "base/buffer.h"
+#include "config/config.h"
+#include "table/change/change.h"
+#include "table/def/table_def.h"
+
+/* Debezium sends it in place of a large value (TOAST) that an update didn't change. */
+#define CELL_PLACEHOLDER "__debezium_unavailable_value"
+
+/* For messages: with this, the source logs whole rows. */
+#define CELL_WHOLE_ROWS "REPLICA IDENTITY FULL (MySQL: binlog_row_image=FULL)"
+
+enum cell_kind {
+    CELL_ABSENT, /* the column isn't written at all: the database fills it */
+    CELL_NULL,
+    CELL_DEFAULT,     /* the column's default, else NULL */
+    CELL_MISSING,     /* as CELL_DEFAULT, with a warning if it replaces a value */
+    CELL_KEPT,        /* the row keeps what it has; a new row gets the default */
+    CELL_UNAVAILABLE, /* as CELL_KEPT, but the row must exist */
+    CELL_TEXT,
+    CELL_NUMBER,  /* its digits */
+    CELL_BOOLEAN, /* "true" or "false" */
+    CELL_BYTES,
+};
+
+/* Zero at first. */
+struct cell {
+    enum cell_kind kind;
+    /* A CELL_NULL that Debezium may have sent for an unchanged large value. */
+    bool may_be_unchanged_toast;
+    struct bytes text;  /* if cell_has_value; borrowed from the change or `room` */
+    struct buffer room; /* reused from record to record */
+};
+
+static inline bool cell_has_value(const struct cell *cell)
+{
+    return cell->kind == CELL_TEXT || cell->kind == CELL_NUMBER || cell->kind == CELL_BOOLEAN ||
+           cell->kind == CELL_BYTES;
+}
+
+static inline bool cell_keeps_old_value(const struct cell *cell)
+{
+    return cell->kind == CELL_KEPT || cell->kind == CELL_UNAVAILABLE;
+}
+
+/* True: a new row gets NULL or the column's default. */
+static inline bool cell_inserts_no_value(const struct cell *cell)
+{
+    return !cell_has_value(cell) && cell->kind != CELL_UNAVAILABLE;
+}
+
+/* One field of a record's key or value. */
+struct field {
+    struct yyjson_val *json;       /* NULL = the record has no such field */
+    const struct field_type *type; /* NULL = unknown */
+};
+
+/* What a cell depends on, beside its column and its field. */
+struct cell_rules {
+    const struct table_def *def;
+    const struct table_settings *settings;
+    const struct change *change;
+    bool is_log; /* each record is a new row, so Debezium's placeholder is stored as it is */
+};
+
+/* Fills the cell from a field that exists and isn't null. Returns why the column can't take the
+ * field; NULL = it can. */
+const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct column *column,
+                      bool in_key, struct field field);
+
+/* As cell_fill, for a text that isn't parsed as JSON: the record's key, value or topic. */
+const char *cell_fill_text(struct cell *cell, const struct table_def *def,
+                           const struct column *column, bool in_key, struct bytes text);
+
+/* Fills the cell with a string, a number or a boolean as it is, without a check. */
+void cell_take_scalar(struct cell *cell, struct yyjson_val *json);
+
+/* The field `name` has found the column. Warns if a field of another name has found it, too. */
+void cell_note_field_name(const struct table_def *def, struct column *column, struct bytes name);
+
+/* The column is output.table.version. Warns if the database compares the cell as text. */
+void cell_note_version(const struct cell *cell, const struct table_def *def, struct column *column);
+
+/* True: the text is Debezium's placeholder for any type, as a string or as JSON. A zero byte must
+ * follow the text. */
+bool cell_is_placeholder(struct bytes text);
+
+void cell_fill_integer(struct cell *cell, int64_t number);
+
+/* True: the text is a whole number that fits an int64; 7.0 counts too. A zero byte must follow the
+ * text. */
+bool cell_read_integer(struct bytes text, int64_t *number_out);
+
+/* The same for a double. */
+bool cell_read_real(struct bytes text, double *number_out);
+
+/* Debezium sends MySQL's boolean now as one, now as a number. PostgreSQL gets 1 or 0, which also
+ * fit if the column becomes a smallint while the row is staged. */
+static inline bool cell_is_tinyint(const struct cell_rules *rules, const struct column *column,
+                                   struct field field)
+{
+    return field.type != NULL && !rules->def->dialect->is_ledger && !rules->def->is_appended &&
+           !column->is_list && (column->kind == COLUMN_BOOLEAN || column->kind == COLUMN_INTEGER) &&
+           change_connector(rules->change) != CONNECTOR_OTHER;
+}
+
+#endif

@@ -1,0 +1,327 @@
+/* oncesink-recover forget CONF --input TOPIC: an input topic was deleted and created again, and the
+ * job shall read the new one from its beginning.
+ *
+ * The topic's offsets in the ledger begin anew, and partitions that it lacks are retired. All
+ * others stay. If a batch in doubt had records of the old topic, they are taken out of its plan:
+ * what it hadn't delivered of them is gone with the topic. If it had no others, it is settled. But
+ * a staged batch is finished by the service first.
+ *
+ * In transactional mode the next start compares the group's offsets with the ledger, so they are
+ * written first. If we are killed between the two, the same command does the rest.
+ *
+ * A shared job's database is reset in the same way, and needs no ledger for that. Its members write
+ * the group's offsets themselves. A shared copy needs none either: its outputs tell. */
+#include "recover/commands/reconcile_shared.h"
+#include "recover/survey/moved_inputs.h"
+#include "recover/survey/old_rows.h"
+#include "recover/survey/outdated.h"
+#include "recover/survey/shared_database.h"
+
+#include "config/config_inputs.h"
+#include "ledger/ledger_retry.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <unistd.h>
+
+static const struct command_line_usage USAGE = {
+    .doc =
+        "Lets the job read an input topic from its beginning, after the topic was deleted and "
+        "created again. The job's other topics go on where they are. CONF is the service's "
+        "settings file. The service must not run.\v"
+        "Without --yes nothing is changed. Exit: 0 shown, or done; 64 the job has never read the "
+        "topic; 75 the service runs, or no broker answers; 77 the topic must be fixed first; 65, "
+        "78 ledger or settings can't be used.",
+    .takes = TAKES_YES | TAKES_INPUT,
+};
+
+/* The ledger may have some partitions of the new topic already. */
+static bool is_old(const void *arg, const struct survey_partition *partition)
+{
+    const struct survey *survey = arg;
+    const char *id = survey_topic_id(partition);
+
+    return partition->input != NULL && strcmp(partition->topic, survey->line.input) == 0 &&
+           (id[0] == '\0' || strcmp(id, partition->input->topic_id) != 0);
+}
+
+/* Keeps the partitions that are forgotten: none if it is still the topic that the job has read. */
+static bool find_old(struct survey *survey, struct err *err)
+{
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    const char *topic = survey->line.input;
+    int32_t partitions = survey_partitions(survey, SIDE_INPUTS, topic);
+    int32_t known = (int32_t)ledger_inputs_count(&survey->inputs, topic);
+
+    survey_keep(survey, SIDE_INPUTS, is_old, survey);
+    if (known == 0) {
+        return err_set(err, ERR_USAGE, 0, "the job has never read a topic '%s'", topic);
+    }
+    if (partitions == 0 && !config_inputs_has(survey->config, topic)) {
+        return err_set(err, ERR_DECISION, 0,
+                       "input.topics doesn't have '%s', so nothing of it is read. Name it there "
+                       "first, then try again",
+                       topic);
+    }
+    if (!survey_check_partitions(survey, topic, err)) {
+        return false;
+    }
+    if (survey->batch.is_staged && survey->partitions[SIDE_INPUTS].count > 0) {
+        return err_set(err, ERR_DECISION, 0,
+                       "batch %" PRId64 " is in doubt: start the service first, which finishes it "
+                       "and stops again; then try again",
+                       survey->batch.number);
+    }
+    if (!survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < inputs->count; i++) {
+        inputs->items[i].to = inputs->items[i].log[OFFSET_LOG_START];
+        inputs->items[i].is_other = true; /* the person says so, if the brokers don't */
+    }
+    return true;
+}
+
+/* [txn] A retry that still waits would write its rows with the old offsets. */
+static bool cancel_retries(struct survey *survey, bool are_harmful, struct err *err)
+{
+    int64_t count = 0;
+    bool ok = !are_harmful || ledger_retry_cancel(survey->ledger, survey->line.input, &count, err);
+
+    if (count > 0) {
+        answer_add(&survey->answer,
+                   "Dead letters of the old topic that waited for a retry: %" PRId64
+                   ". They stay set aside, since they could replace rows of the new one.",
+                   count);
+    }
+    return ok;
+}
+
+/* A reconciled ledger has no transactional batch, but rebuild would believe old marks, so they are
+ * replaced too. Not if that ledger is stale: they show the job that it is. */
+static bool replaces_marks(const struct survey *survey)
+{
+    return ledger_identity(survey->ledger)->batch_by_mark ||
+           (!survey->config->group_share && survey->config->delivery == DELIVERY_TRANSACTIONAL &&
+            survey->outdated.signs == 0);
+}
+
+static bool begin_anew(struct survey *survey, bool keeps_marks, struct err *err)
+{
+    const bool has_old_offsets = !survey->config->group_share &&
+                                 survey->partitions[SIDE_INPUTS].items[0].is_there &&
+                                 old_rows_compare_offsets(survey, survey->line.input);
+    struct mark_text mark = survey_mark(survey);
+    bool ok;
+
+    mark.delivery = DELIVERY_TRANSACTIONAL;
+    ok = (!replaces_marks(survey) || keeps_marks || survey_write_marks(survey, &mark, err)) &&
+         ledger_begin(survey->ledger, err) && moved_inputs_put(survey, err) &&
+         cancel_retries(survey, has_old_offsets, err) &&
+         survey_take_cluster(survey, SIDE_INPUTS, err) && survey_note_answer(survey, err);
+    return ledger_finish(survey->ledger, ok, err);
+}
+
+/* *is_old_out: the ledger has read the old topic. */
+static bool look_in_ledger(struct survey *survey, bool *is_old_out, struct err *err)
+{
+    if (!survey_open_ledger(survey, err) || !survey_ask_topics_for(survey, ON_ANY_CLUSTER, err) ||
+        !find_old(survey, err)) {
+        return false;
+    }
+    *is_old_out = survey->partitions[SIDE_INPUTS].count > 0;
+    return true;
+}
+
+/* For shared SQL, whose outputs name no input. Kafka deletes a topic's offsets with the topic, but
+ * a member may commit an old one just afterwards. */
+enum group_topic {
+    GROUP_OLD,    /* it has no offset, or one that this file has committed, or the log lacks */
+    GROUP_NEW,    /* another member has read today's topic, so the offsets must stay */
+    GROUP_UNSURE, /* this file is a backup, and a later start of its ledger has committed them */
+};
+
+static bool group_judge(struct survey *survey, enum group_topic *topic_out, struct err *err)
+{
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    bool has_offset = false;
+    bool has_old_offset = false;
+    bool is_backup = false;
+
+    if (!survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err) ||
+        !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < inputs->count; i++) {
+        const struct survey_partition *input = &inputs->items[i];
+        const struct mark_text *mark = &input->mark.text;
+        bool is_known = false;
+
+        if (!input->mark.ours || input->mark.offset <= input->log[OFFSET_LOG_START]) {
+            continue;
+        }
+        has_offset = true;
+        if (input->mark.offset > input->log[OFFSET_LOG_END]) {
+            has_old_offset = true;
+        } else if (strcmp(mark->uuid, ledger_identity(survey->ledger)->uuid) == 0) {
+            if (!ledger_knows_incarnation(survey->ledger, mark->incarnation, &is_known, err)) {
+                return false;
+            }
+            has_old_offset |= is_known;
+            is_backup |= !is_known;
+        }
+    }
+    *topic_out = GROUP_OLD;
+    if (has_offset && !has_old_offset) {
+        *topic_out = is_backup ? GROUP_UNSURE : GROUP_NEW;
+    }
+    return true;
+}
+
+/* A ledger that knows only vanished partitions of the old topic has read the new one already. */
+static bool check_ledger(struct survey *survey, struct err *err)
+{
+    if (!outdated_ask(survey, err)) {
+        return false;
+    }
+    outdated_tell(survey);
+    return !survey->partitions[SIDE_INPUTS].items[0].is_there ||
+           old_rows_check(survey, survey->line.input, err);
+}
+
+static bool tell_forgotten(struct survey *survey, struct err *err)
+{
+    const char *topic = survey->line.input;
+    int32_t partitions = survey_partitions(survey, SIDE_INPUTS, topic);
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    bool has_moved = false;
+
+    if (!survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err)) {
+        return false;
+    }
+    answer_add(&survey->answer,
+               "%s was created again: the job reads it from its beginning, and goes on with its "
+               "other topics.%s The old topic's unread records are lost.",
+               topic,
+               survey->stages_batches
+                   ? " The tables keep what the old topic's records have changed."
+                   : "");
+    survey->answer.lost.is_unknown = true;
+    for (size_t i = 0; i < inputs->count; i++) {
+        const int64_t start = inputs->items[i].log[OFFSET_LOG_START];
+
+        if (start > 0 && strcmp(inputs->items[i].topic, topic) == 0) {
+            answer_add(&survey->answer,
+                       "%s[%d] has already lost its records before offset %" PRId64 ".", topic,
+                       (int)inputs->items[i].partition, start);
+            answer_count_add(&survey->answer.lost, start);
+        }
+    }
+    if (partitions < (int32_t)ledger_inputs_count(&survey->inputs, topic)) {
+        answer_add(&survey->answer,
+                   "It has only %d partitions now, and the job forgets the others.",
+                   (int)partitions);
+    }
+    if (survey->ledger != NULL && !survey_has_moved(survey, SIDE_INPUTS, &has_moved, err)) {
+        return false;
+    }
+    if (has_moved) {
+        answer_add(
+            &survey->answer,
+            "It is on another cluster now. Copies of records that the job has read are "
+            "duplicated, unless you skip them before its start: oncesink-troubleshooting(7), "
+            "'A move to another cluster'.");
+        survey->answer.duplicated.is_unknown = true;
+    }
+    return true;
+}
+
+/* The ledger gets today's id, which reconcile takes for a proof that the marks are today's. But the
+ * job may have committed an old offset just after the topic was created again. */
+static bool tell_kept_marks(struct survey *survey, struct err *err)
+{
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    bool may_skip = false;
+
+    if ((survey->outdated.signs & OUTDATED_BY_GROUP) == 0 || replaces_marks(survey)) {
+        return true;
+    }
+    if (!survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < inputs->count; i++) {
+        const struct survey_partition *input = &inputs->items[i];
+
+        may_skip |= input->mark.ours && input->mark.offset > input->log[OFFSET_LOG_START];
+    }
+    if (may_skip) {
+        answer_add(&survey->answer,
+                   "The group's offsets stay, and after forget they count as the new topic's. If "
+                   "the job has never read that topic, it may skip the records below them. Then "
+                   "restore this backup again, and run reconcile before forget.");
+    }
+    return true;
+}
+
+bool run_forget(struct survey *survey, struct err *err)
+{
+    bool has_database = config_shares_database(survey->config);
+    bool is_shared_copy = survey->config->group_share && !survey->stages_batches;
+    bool is_shared_sql = survey->config->group_share && !is_shared_copy && !has_database;
+    enum group_topic group = GROUP_OLD;
+    bool has_begun = false;
+    bool in_outputs = false;
+    bool in_database = false;
+    bool in_ledger = false;
+    bool same;
+
+    if (has_database && !shared_forget(survey, &in_database, err)) {
+        return false;
+    }
+    if (is_shared_copy && !reconcile_shared_has_begun(survey, &has_begun, err)) {
+        return false;
+    }
+    if ((!(has_database || is_shared_copy) || access(survey->view.path, F_OK) == 0) &&
+        !look_in_ledger(survey, &in_ledger, err)) {
+        return false;
+    }
+    if (is_shared_copy && !in_ledger && !reconcile_shared_forget(survey, &in_outputs, err)) {
+        return false;
+    }
+    if (is_shared_sql && in_ledger && !group_judge(survey, &group, err)) {
+        return false;
+    }
+    has_begun |= group == GROUP_NEW;
+    if (in_ledger && !survey->config->group_share && !check_ledger(survey, err)) {
+        return false;
+    }
+    same = !in_database && !in_ledger && !in_outputs;
+    if (same) {
+        answer_add(&survey->answer, "%s is still the topic that the job has read.",
+                   survey->line.input);
+    } else if (!tell_forgotten(survey, err) || !tell_kept_marks(survey, err)) {
+        return false;
+    }
+    if (in_ledger && has_begun) {
+        answer_add(&survey->answer, "Another process has begun that: the group's offsets stay.");
+    }
+    if (group == GROUP_UNSURE) {
+        answer_add(
+            &survey->answer,
+            "This ledger is a backup. If the job has already read the new topic, all that it "
+            "has sent for it is duplicated. To avoid that, remove this ledger instead, and "
+            "start the job.");
+        survey->answer.duplicated.is_unknown = true;
+    }
+    if (in_ledger && survey->line.yes && !begin_anew(survey, has_database || has_begun, err)) {
+        return false;
+    }
+    survey->answer.nothing = same;
+    survey->answer.must_decide = true;
+    return true;
+}
+
+int cmd_forget(int argc, char **argv)
+{
+    return survey_run(argc, argv, &USAGE, run_forget);
+}

@@ -1,0 +1,178 @@
+/* oncesink-recover skip CONF --record TOPIC[PARTITION]:OFFSET --reason TEXT: a person gives up a
+ * record on which the job stops. A row that the SQL has made for the database comes from no certain
+ * record, so --row names it by its position in the staged batch.
+ *
+ * Only the decision is stored. The next start meets the record again, and then does with it what
+ * on.bad.record=set-aside does with all such records (C1, the refused record). So nothing must be
+ * known here of what was delivered, and a record that can be processed by then is.
+ *
+ * jump.c has --to, --to-time and --to-end, and shared_marks.c a shared job without a ledger. */
+#include "recover/commands/jump.h"
+#include "recover/survey/shared_database.h"
+#include "recover/survey/shared_marks.h"
+
+#include "base/advice.h"
+#include "ledger/ledger_refused.h"
+#include "ledger/ledger_edit.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+static const struct command_line_usage USAGE = {
+    .doc = "Gives up one record on which the job stops: an output refuses it, the SQL fails on it, "
+           "it doesn't fit the table, or the database refuses its row. The next start sends it to "
+           "its dead-letter topic instead. FILE is the job's settings. The service must not run, "
+           "unless several processes share it and fill a database.\n\n"
+           "With --to, --to-time or --to-end, the job jumps over a backlog instead. It never reads "
+           "those records, and keeps its tables. A shared job can't do that.\v"
+           "Without --yes nothing is changed. Exit: 0 shown, or done; 64 the job isn't at this "
+           "record, or has no such input or offset; 75 the service runs, no broker answers, or a "
+           "transaction is open; 77 the job can't jump now, and why; 65, 78 ledger or settings "
+           "can't be used.",
+    .takes = TAKES_YES | TAKES_RECORD | TAKES_JUMP,
+};
+
+static bool refuse_topic(const struct survey *survey, struct err *err)
+{
+    const struct config *config = survey->config;
+    const struct command_line_offset *record = &survey->line.record;
+    bool is_error = false;
+
+    for (size_t i = 0; config_stages_batches(config) && !is_error && i < config->input_topics.count;
+         i++) {
+        char *errors = config_topic_name(config->error_topic, config->input_topics.items[i]);
+
+        is_error = strcmp(errors, record->topic) == 0;
+        free(errors);
+    }
+    if (!is_error) {
+        return err_set(err, ERR_USAGE, 0, "the job has never read %s[%d]", record->topic,
+                       (int)record->partition);
+    }
+    return err_set(err, ERR_USAGE, 0,
+                   "what is in '%s' was set aside already. To put it through the SQL again: %s",
+                   record->topic,
+                   advice_command("retry --record %s[%d]:%" PRId64, record->topic,
+                                  (int)record->partition, record->offset)
+                       .text);
+}
+
+static bool put_skip(const struct survey *survey, struct err *err)
+{
+    const struct ledger_record record = {.topic = survey->line.record.topic,
+                                         .partition = survey->line.record.partition,
+                                         .offset = survey->line.record.offset};
+    bool ok =
+        ledger_begin(survey->ledger, err) &&
+        ledger_skip_put(survey->ledger, &record, survey->line.reason, survey_wall_ms(), err) &&
+        ledger_event(survey->ledger, EVENT_OPERATOR, 0, survey_wall_ms(), err,
+                     "%s[%d] offset %" PRId64 " is given up: %s", record.topic,
+                     (int)record.partition, record.offset, survey->line.reason);
+
+    return ledger_finish(survey->ledger, ok, err);
+}
+
+static bool skip_row(struct survey *survey, struct err *err)
+{
+    const struct command_line *line = &survey->line;
+    struct ledger *ledger = survey->ledger;
+    int64_t batch;
+    int64_t rows;
+
+    if (!ledger_refused_staged(ledger, &batch, &rows, err)) {
+        return false;
+    }
+    if (batch != line->row_batch || line->row_position >= rows) {
+        return err_set(err, ERR_USAGE, 0,
+                       "no row %" PRId64 " of batch %" PRId64 " waits for the database. If the job "
+                       "stops at a row, its message has the command",
+                       line->row_position, line->row_batch);
+    }
+    if (line->yes) {
+        bool ok = ledger_begin(ledger, err) &&
+                  ledger_refused_skip(ledger, line->row_position, err) &&
+                  ledger_event(ledger, EVENT_OPERATOR, batch, survey_wall_ms(), err,
+                               "row %" PRId64 " of batch %" PRId64 " is given up: %s",
+                               line->row_position, batch, line->reason);
+
+        if (!ledger_finish(ledger, ok, err)) {
+            return false;
+        }
+    }
+    answer_add(&survey->answer,
+               "Row %" PRId64 " of batch %" PRId64 " is set aside if the database still "
+               "refuses it. All other rows are written as before.",
+               line->row_position, batch);
+    return true;
+}
+
+/* The inputs have moved when a batch is staged. But the database may still refuse the row that
+ * output.table has made of the record. */
+static bool check_not_processed(const struct survey *survey, int64_t next_offset, struct err *err)
+{
+    const struct command_line_offset *given = &survey->line.record;
+    const struct ledger_record record = {
+        .topic = given->topic, .partition = given->partition, .offset = given->offset};
+    bool is_staged = false;
+
+    if (given->offset >= next_offset) {
+        return true;
+    }
+    if (!ledger_refused_is_staged(survey->ledger, &record, &is_staged, err)) {
+        return false;
+    }
+    if (is_staged && survey->config->output_table != NULL) {
+        return true;
+    }
+    return err_set(err, ERR_USAGE, 0,
+                   "%s[%d] offset %" PRId64 " was processed; the job goes on at offset %" PRId64
+                   "%s",
+                   given->topic, (int)given->partition, given->offset, next_offset,
+                   is_staged ? ". If the database refuses a row of the SQL, the job's message has "
+                               "the command, with --row"
+                             : "");
+}
+
+static bool skip_record(struct survey *survey, struct err *err)
+{
+    const struct command_line_offset *record = &survey->line.record;
+    int64_t at;
+
+    at = ledger_inputs_find(&survey->inputs, record->topic, record->partition);
+    if (at < 0) {
+        return refuse_topic(survey, err);
+    }
+    if (!check_not_processed(survey, survey->inputs.items[at].next_offset, err) ||
+        (survey->line.yes && !put_skip(survey, err))) {
+        return false;
+    }
+    answer_add(&survey->answer,
+               "%s[%d] offset %" PRId64 " is set aside if it still can't be processed. "
+               "All other records are processed as before.",
+               record->topic, (int)record->partition, record->offset);
+    return true;
+}
+
+static bool run_skip(struct survey *survey, struct err *err)
+{
+    if (survey->line.record.topic[0] == '\0' && survey->line.row_batch == 0) {
+        return jump_run(survey, err);
+    }
+    if (config_shares_database(survey->config)) {
+        return shared_skip(survey, err);
+    }
+    if (!(survey->line.row_batch > 0 ? survey_open_ledger(survey, err)
+                                     : survey_open_ledger_if_any(survey, err))) {
+        return false;
+    }
+    if (survey->ledger == NULL) {
+        return shared_marks_skip(survey, err);
+    }
+    return survey->line.row_batch > 0 ? skip_row(survey, err) : skip_record(survey, err);
+}
+
+int cmd_skip(int argc, char **argv)
+{
+    return survey_run(argc, argv, &USAGE, run_skip);
+}

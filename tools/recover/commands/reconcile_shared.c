@@ -1,0 +1,510 @@
+/* The group's offsets are the job's truth when several processes share it. So they are compared
+ * with no ledger. Those without a mark are somebody else's: either the job goes on there, or behind
+ * the last record that it has copied. The headers of the records in the outputs tell that one: the
+ * job's ledgers may all be behind.
+ *
+ * Each output partition is read backwards, until it has shown a copy of each input partition that
+ * is asked for:
+ *
+ *     output      … ┃ a:7 b:4 a:8 ┃ b:5 b:6 │ end      a was copied up to 8, b up to 6
+ *                    second window  first
+ *
+ * An input partition's records are committed in order. So the last one is the highest of those that
+ * the output partitions show.
+ *
+ * The proof: the first input record behind that one must not have been copied. Its own output
+ * partition tells. It doesn't if retention or compaction may have deleted the copy.
+ *
+ * The records of a SQL job name no input, so nothing tells where it was. If it fills a database,
+ * that does: shared_database.c. */
+#include "recover/commands/reconcile_shared.h"
+
+#include "base/advice.h"
+#include "base/mem.h"
+#include "job/sharing/last_copies.h"
+#include "kafka/record_headers.h"
+#include "kafka/route.h"
+#include "recover/survey/shared_database.h"
+#include "recover/survey/shared_marks.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* ---- where the job was: the last record copied of each input that the survey has kept ---- */
+
+/* The last copy of an input that an output shows. */
+struct last_copy {
+    bool may_come; /* its records can go there */
+    int64_t at;    /* where the copy stands in the output; −1 = none was found yet */
+};
+
+struct last_output {
+    int64_t at; /* the job's last record there; −1 = none was found */
+    const struct survey_partition *input;
+};
+
+struct last_search {
+    struct survey *survey;
+    struct last_copy *copies;    /* [output][input] */
+    struct last_output *outputs; /* beside the survey's */
+    struct last_copies last;     /* beside the inputs */
+    char **doubts;               /* beside the inputs: why nothing tells; NULL = it can be told */
+};
+
+static size_t input_index(const struct survey *survey, const struct survey_partition *input)
+{
+    return (size_t)(input - survey->partitions[SIDE_INPUTS].items);
+}
+
+/* What the output shows of the inputs. */
+static struct last_copy *copies_in(const struct last_search *it,
+                                   const struct survey_partition *output)
+{
+    const struct survey *survey = it->survey;
+
+    return &it->copies[(size_t)(output - survey->partitions[SIDE_OUTPUTS].items) *
+                       survey->partitions[SIDE_INPUTS].count];
+}
+
+static bool may_reach(const struct survey *survey, const struct survey_partition *input,
+                      const struct survey_partition *output)
+{
+    const struct config *config = survey->config;
+    char *topic = config_topic_name(output->is_error ? config->error_topic : config->output_topic,
+                                    input->topic);
+    bool is_there = strcmp(topic, output->topic) == 0;
+
+    free(topic);
+    return is_there && (output->is_error || config->partitioner == PARTITIONER_KEY ||
+                        route_partition(PARTITIONER_SAME, input->partition, NULL, 0,
+                                        output->info->partitions) == output->partition);
+}
+
+static bool is_reached(const void *arg, const struct survey_partition *output)
+{
+    const struct survey *survey = arg;
+    bool is = false;
+
+    for (size_t i = 0; output->is_there && !is && i < survey->partitions[SIDE_INPUTS].count; i++) {
+        is = may_reach(survey, &survey->partitions[SIDE_INPUTS].items[i], output);
+    }
+    return is;
+}
+
+static bool on_copy(void *arg, struct survey_partition *output, const rd_kafka_message_t *message,
+                    struct err *err)
+{
+    struct last_search *it = arg;
+    const struct survey *survey = it->survey;
+    struct last_output *last = &it->outputs[output - survey->partitions[SIDE_OUTPUTS].items];
+    const struct survey_partition *input;
+    struct provenance provenance;
+
+    (void)err;
+    if (!record_headers_provenance(message, &provenance) ||
+        strcmp(provenance.job, survey->job) != 0) {
+        return true;
+    }
+    input = survey_find(survey, SIDE_INPUTS, provenance.topic, provenance.partition);
+    if (input != NULL) {
+        struct last_copy *copy = &copies_in(it, output)[input_index(survey, input)];
+
+        if (copy->may_come) {
+            last_copies_note(&it->last.inputs[input_index(survey, input)],
+                             (size_t)(last - it->outputs), message, &provenance);
+        }
+        if (message->offset > copy->at) {
+            copy->at = message->offset;
+        }
+    }
+    if (message->offset > last->at) {
+        *last = (struct last_output){.at = message->offset, .input = input};
+    }
+    return true;
+}
+
+static bool has_shown_all(void *arg, const struct survey_partition *output)
+{
+    const struct last_search *it = arg;
+    const struct last_copy *copies = copies_in(it, output);
+    bool lacks = false;
+
+    for (size_t i = 0; i < it->survey->partitions[SIDE_INPUTS].count; i++) {
+        lacks |= copies[i].may_come && copies[i].at < 0;
+    }
+    return !lacks;
+}
+
+static void last_search_deinit(struct last_search *it)
+{
+    free(it->outputs);
+    free(it->copies);
+    last_copies_deinit(&it->last);
+}
+
+/* Finds each input's last copy, and compares it with its original. */
+static bool read_copies(struct last_search *it, struct err *err)
+{
+    const struct survey_side *inputs = &it->survey->partitions[SIDE_INPUTS];
+    const struct survey_side *outputs = &it->survey->partitions[SIDE_OUTPUTS];
+
+    survey_keep(it->survey, SIDE_OUTPUTS, is_reached, it->survey);
+    it->outputs = mem_array(outputs->count, sizeof(*it->outputs));
+    it->copies = mem_array(outputs->count * inputs->count, sizeof(*it->copies));
+    last_copies_init(&it->last, inputs->count);
+    if (!survey_ask_stable(it->survey, err)) {
+        return false;
+    }
+    for (size_t o = 0; o < outputs->count; o++) {
+        struct survey_partition *output = &outputs->items[o];
+
+        output->from = output->log[OFFSET_LOG_START];
+        output->until = output->log[OFFSET_LOG_END];
+        it->outputs[o].at = -1;
+        for (size_t i = 0; i < inputs->count; i++) {
+            copies_in(it, output)[i] = (struct last_copy){
+                .may_come = may_reach(it->survey, &inputs->items[i], output), .at = -1};
+        }
+    }
+    return survey_read_back(it->survey, SIDE_OUTPUTS, CLIENT_OUTPUT_COMMITTED, on_copy,
+                            has_shown_all, it, err) &&
+           last_copies_prove(&it->last, it->survey->config, it->survey->admin[SIDE_INPUTS],
+                             &it->survey->patience, err);
+}
+
+/* The first record that the job would copy now. */
+static bool on_next(void *arg, struct survey_partition *input, const rd_kafka_message_t *message,
+                    struct err *err)
+{
+    struct last_search *it = arg;
+    const struct survey_side *outputs = &it->survey->partitions[SIDE_OUTPUTS];
+    size_t index = input_index(it->survey, input);
+    char **doubt = &it->doubts[index];
+
+    (void)err;
+    input->until = message->offset + 1;
+    for (size_t o = 0; o < outputs->count && *doubt == NULL; o++) {
+        const struct survey_partition *output = &outputs->items[o];
+        const struct last_copy *copy = &copies_in(it, output)[index];
+
+        if (output->is_error || !copy->may_come ||
+            route_partition(it->survey->config->partitioner, input->partition, message->key,
+                            message->key_len, output->info->partitions) != output->partition) {
+            continue;
+        }
+        if (copy->at < 0 && output->log[OFFSET_LOG_START] > 0) {
+            *doubt =
+                mem_print("%s[%" PRId32 "] has lost its copies", output->topic, output->partition);
+        } else if (it->outputs[o].at >= 0 && it->outputs[o].input != input &&
+                   output->info->compacted) {
+            *doubt =
+                mem_print("%s is compacted, and has newer records of other inputs", output->topic);
+        }
+    }
+    return true;
+}
+
+static bool prove_copies(struct last_search *it, struct err *err)
+{
+    const struct survey_side *inputs = &it->survey->partitions[SIDE_INPUTS];
+    enum offset_kind end = it->survey->config->isolation == ISOLATION_READ_COMMITTED
+                               ? OFFSET_LAST_STABLE
+                               : OFFSET_LOG_END;
+
+    if (!survey_ask_log(it->survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
+        !survey_ask_log(it->survey, SIDE_INPUTS, end, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < inputs->count; i++) {
+        struct survey_partition *input = &inputs->items[i];
+        const struct copied_input *copy = &it->last.inputs[i];
+        bool is_new = false;
+
+        if (copy->proof == COPIES_OTHER) {
+            return last_copies_refuse(copy, err);
+        }
+        if (copy->proof == COPIES_UNPROVED) {
+            it->survey->answer.must_decide = it->survey->answer.lost.is_unknown = true;
+            answer_add(
+                &it->survey->answer,
+                "%s[%" PRId32
+                "] no longer has the last record that was copied. That is harmless after "
+                "compaction. If the topic was deleted and created again, use forget instead.",
+                input->topic, input->partition);
+        }
+        if (copy->proof == COPIES_EXPIRED && input->mark.offset < 0 && input->input == NULL) {
+            answer_add(&it->survey->answer,
+                       "Retention has deleted the last record that was copied of %s[%" PRId32
+                       "]. If "
+                       "%s was recreated, its first %" PRId64 " records are lost, too.",
+                       input->topic, input->partition, input->topic, copy->next);
+            it->survey->answer.lost.is_unknown = true;
+        }
+        input->to = copy->next;
+        if (input->to < 0 && input->input != NULL && !input->is_other) {
+            input->to = input->input->next_offset;
+            /* A member's ledger doesn't have the first offsets that came from another group. */
+            is_new =
+                input->to == input->input->first_offset && it->survey->config->start_group == NULL;
+        }
+        if (!is_new) {
+            input->from =
+                input->to > input->log[OFFSET_LOG_START] ? input->to : input->log[OFFSET_LOG_START];
+            input->until = input->log[end];
+        }
+    }
+    return survey_read(it->survey, SIDE_INPUTS, CLIENT_INPUT, on_next, it, err);
+}
+
+/* Waits until no transaction is open in the outputs. An input's `to` stays −1 if nothing of it was
+ * copied and this process' ledger doesn't know it. */
+static bool find_last_copied(struct survey *survey, char **doubts, struct err *err)
+{
+    size_t inputs = survey->partitions[SIDE_INPUTS].count;
+    struct last_search it = {.survey = survey, .doubts = doubts};
+    bool ok;
+
+    if (config_stages_batches(survey->config)) {
+        for (size_t i = 0; i < inputs; i++) {
+            const struct ledger_input *input = survey->partitions[SIDE_INPUTS].items[i].input;
+
+            survey->partitions[SIDE_INPUTS].items[i].to = input == NULL ? -1 : input->next_offset;
+            doubts[i] = mem_text("the records of SQL don't name their input");
+        }
+        return true;
+    }
+    for (size_t i = 0; survey->config->provenance != PROVENANCE_HEADERS && i < inputs; i++) {
+        doubts[i] = mem_text("records have no header (output.provenance)");
+    }
+    ok = read_copies(&it, err) && prove_copies(&it, err);
+    last_search_deinit(&it);
+    return ok;
+}
+
+/* ---- the command ---- */
+
+/* An offset without a mark. Also one that isn't there, for --to-last-copied and for a SQL job. */
+static bool is_unmarked(const void *arg, const struct survey_partition *partition)
+{
+    const struct survey *survey = arg;
+
+    return partition->mark.offset >= 0
+               ? !partition->mark.ours
+               : survey->line.to_last_copied || config_stages_batches(survey->config);
+}
+
+/* The group has no mark at all, and lacks some offset. */
+static bool needs_first_offsets(const struct survey *survey)
+{
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    bool has_mark = false;
+    bool lacks = false;
+
+    for (size_t i = 0; i < inputs->count; i++) {
+        has_mark |= inputs->items[i].mark.ours;
+        lacks |= inputs->items[i].mark.offset < 0;
+    }
+    return lacks && !has_mark;
+}
+
+/* What becomes of the input. `untold`: why nothing tells where it was. */
+static void tell_input(const struct survey_partition *partition, const char *untold,
+                       struct answer *answer, bool last_copied)
+{
+    char now[64] = "the group has no offset";
+
+    if (partition->mark.offset >= 0) {
+        snprintf(now, sizeof(now), "somebody has set its offset to %" PRId64,
+                 partition->mark.offset);
+    }
+    /* Nobody has asked where the job was. */
+    answer->lost.is_unknown |= !last_copied;
+    answer->duplicated.is_unknown |= !last_copied;
+    if (!last_copied && partition->mark.offset < 0) {
+        answer_add(answer,
+                   "%s[%" PRId32 "]: %s. The job begins at %" PRId64
+                   ", by auto.offset.reset. If it "
+                   "has read this partition before, records come twice or are skipped. If %s was "
+                   "recreated, the old topic's unread records are lost.",
+                   partition->topic, partition->partition, now, partition->to, partition->topic);
+    } else if (!last_copied) {
+        answer_add(answer, "%s[%" PRId32 "]: %s, and the job goes on there.", partition->topic,
+                   partition->partition, now);
+    } else if (untold == NULL) {
+        answer_add(answer,
+                   "%s[%" PRId32 "]: %s. The job has copied the records below %" PRId64
+                   ", and goes on there.",
+                   partition->topic, partition->partition, now, partition->to);
+    } else {
+        answer_add(answer,
+                   "%s[%" PRId32 "]: %s. Nothing tells up to where it was copied: %s. It was at "
+                   "least up to %" PRId64 ".",
+                   partition->topic, partition->partition, now, untold,
+                   partition->to < 0 ? 0 : partition->to);
+    }
+}
+
+/* Chooses where each input goes on. Those that nothing tells of are left out, and counted. */
+static bool choose_offsets(struct survey *survey, bool is_new, size_t *count_out,
+                           size_t *untold_out, struct err *err)
+{
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    bool last_copied = survey->line.to_last_copied;
+    char **doubts = mem_array(inputs->count, sizeof(*doubts));
+    bool ok = true;
+
+    if (inputs->count > 0) {
+        ok = last_copied ? find_last_copied(survey, doubts, err)
+                         : survey_ask_first(survey, is_new, err);
+    }
+
+    for (size_t i = 0; ok && i < inputs->count; i++) {
+        struct survey_partition *partition = &inputs->items[i];
+
+        if (!last_copied) {
+            partition->to = partition->mark.offset >= 0 ? partition->mark.offset : partition->began;
+        } else if (partition->to < 0 && doubts[i] == NULL) {
+            if (partition->mark.offset < 0 && survey->config->start_group == NULL) {
+                continue; /* nobody has read it yet */
+            }
+            doubts[i] = mem_text("it wasn't, and there is no ledger that has its beginning");
+        }
+        tell_input(partition, doubts[i], &survey->answer, last_copied);
+        survey->answer.must_decide |= partition->mark.offset >= 0; /* somebody may want that */
+        if (doubts[i] == NULL) {
+            ++*count_out;
+        } else {
+            ++*untold_out;
+            partition->to = -1;
+        }
+    }
+    for (size_t i = 0; i < inputs->count; i++) {
+        free(doubts[i]);
+    }
+    free(doubts);
+    return ok;
+}
+
+static bool write_marks(struct survey *survey, size_t count, struct err *err)
+{
+    return shared_marks_write(survey, err) &&
+           (survey->ledger == NULL ||
+            ledger_event(survey->ledger, EVENT_OPERATOR, 0, survey_wall_ms(), err,
+                         "the job goes on at %zu offsets of its group that had no mark", count));
+}
+
+/* Only when the others have their marks may reconcile take the offsets that a person sets now. */
+static bool refuse_untold(const struct survey *survey, size_t untold, bool is_done, struct err *err)
+{
+    const struct config *config = survey->config;
+
+    return err_set(err, ERR_DECISION, 0,
+                   "nothing tells up to where %zu input partitions were copied (see above).%s Look "
+                   "for the last record of each, set the offsets of group '%s' to just after these "
+                   "(kafka-consumer-groups --reset-offsets), then: %s",
+                   untold, is_done ? "" : " First do the others: add --yes.", config->group_id,
+                   advice_command("reconcile --yes").text);
+}
+
+/* A lost ledger loses nothing here. */
+static bool find_marks(struct survey *survey, struct err *err)
+{
+    /* The database's offsets must not move under a member. */
+    bool needs_rest =
+        survey->line.to_last_copied || (survey->line.yes && config_shares_database(survey->config));
+
+    if (!survey_open_ledger_if_any(survey, err) ||
+        !survey_ask_topics_for(survey, ON_ANY_CLUSTER, err)) {
+        return false;
+    }
+    survey_keep(survey, SIDE_INPUTS, survey_is_read, NULL);
+    return needs_rest ? shared_marks_ask_at_rest(survey, err)
+                      : survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err);
+}
+
+bool reconcile_shared(struct survey *survey, struct err *err)
+{
+    size_t count = 0;
+    size_t untold = 0;
+    bool ok;
+
+    if (!find_marks(survey, err)) {
+        return false;
+    }
+    if (config_shares_database(survey->config)) {
+        ok = shared_reconcile(survey, &count, err);
+    } else {
+        bool is_new = needs_first_offsets(survey);
+
+        survey_keep(survey, SIDE_INPUTS, is_unmarked, survey);
+        ok = choose_offsets(survey, is_new, &count, &untold, err);
+    }
+    if (!ok || (survey->line.yes && count > 0 && !write_marks(survey, count, err))) {
+        return false;
+    }
+    survey->answer.nothing = count + untold == 0;
+    if (untold == 0) {
+        return true;
+    }
+    survey->answer.next = "set the offsets of those that nothing tells of";
+    if (!survey->line.is_step) {
+        answer_print(&survey->answer, &survey->line, survey->config);
+    }
+    return refuse_untold(survey, untold, survey->line.yes || count == 0, err);
+}
+
+/* ---- forget ---- */
+
+static bool is_read_on(const void *topic, const struct survey_partition *partition)
+{
+    return strcmp(partition->topic, topic) == 0 && partition->mark.offset > 0 &&
+           partition->mark.ours;
+}
+
+static bool lacks_offset(const void *topic, const struct survey_partition *partition)
+{
+    return strcmp(partition->topic, topic) == 0 && partition->mark.offset < 0;
+}
+
+bool reconcile_shared_has_begun(struct survey *survey, bool *has_out, struct err *err)
+{
+    struct last_search it = {.survey = survey};
+    bool ok = find_marks(survey, err);
+
+    survey_keep(survey, SIDE_INPUTS, is_read_on, survey->line.input);
+    ok = ok && read_copies(&it, err);
+    *has_out = false;
+    for (size_t i = 0; ok && i < it.last.count; i++) {
+        *has_out |= it.last.inputs[i].proof == COPIES_SAME;
+    }
+    last_search_deinit(&it);
+    return ok;
+}
+
+bool reconcile_shared_forget(struct survey *survey, bool *is_old_out, struct err *err)
+{
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    struct last_search it = {.survey = survey};
+    bool ok = find_marks(survey, err);
+
+    if (ok && survey_partitions(survey, SIDE_INPUTS, survey->line.input) == 0) {
+        return err_set(err, ERR_USAGE, 0, "the job reads no topic '%s'", survey->line.input);
+    }
+    survey_keep(survey, SIDE_INPUTS, lacks_offset, survey->line.input);
+    ok = ok && read_copies(&it, err) && survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err);
+    *is_old_out = false;
+    for (size_t i = 0; ok && i < inputs->count; i++) {
+        const struct copied_input *copy = &it.last.inputs[i];
+
+        /* Where nothing is proved, the person's word counts. */
+        *is_old_out |= copy->proof == COPIES_OTHER || copy->proof == COPIES_UNPROVED;
+        inputs->items[i].to =
+            copy->proof == COPIES_SAME ? copy->next : inputs->items[i].log[OFFSET_LOG_START];
+    }
+    last_search_deinit(&it);
+    return ok &&
+           (!*is_old_out || !survey->line.yes ||
+            (shared_marks_await_rest(survey, err) && write_marks(survey, inputs->count, err)));
+}

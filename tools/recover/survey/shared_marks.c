@@ -1,0 +1,174 @@
+#include "recover/survey/shared_marks.h"
+
+#include "base/advice.h"
+#include "base/wait.h"
+#include "job/core/transaction.h"
+#include "job/runtime/runtime.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { MEMBERS_PAUSE_MS = 500 };
+
+/* A process that has stopped or died stays in the group until its session ends. */
+bool shared_marks_await_rest(const struct survey *survey, struct err *err)
+{
+    const char *group = survey->config->group_id;
+    struct err trouble;
+    struct wait wait;
+    size_t count;
+
+    wait_init(&wait, &survey->patience);
+    while (survey_ask_members(survey, SIDE_INPUTS, group, &count, err)) {
+        if (count == 0) {
+            return true;
+        }
+        err_set(&trouble, ERR_TEMPORARY, 0,
+                "%zu processes are in group '%s': stop them all, then try again", count, group);
+        if (!wait_pause(&wait, MEMBERS_PAUSE_MS, &trouble)) {
+            *err = trouble;
+            return false;
+        }
+    }
+    return false;
+}
+
+static bool end_transaction(const struct survey *survey, const char *uuid, struct err *err)
+{
+    const struct runtime runtime = {.config = survey->config};
+    char *id = runtime_member_id(&runtime, uuid);
+    bool ok = transaction_end_of(survey->config, id, &survey->patience, err);
+
+    free(id);
+    return ok;
+}
+
+static bool is_held_mark(const struct group_offset *mark)
+{
+    return mark->ours && mark->text.hold == MARK_HELD;
+}
+
+/* What a killed process has left open would have to be waited for, for transaction.timeout.ms. If
+ * somebody has written over all its marks, and its ledger is elsewhere, it still is. */
+static bool end_transactions(const struct survey *survey, struct err *err)
+{
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    const char *ours = survey->ledger == NULL ? "" : ledger_identity(survey->ledger)->uuid;
+    bool ok = survey->ledger == NULL || end_transaction(survey, ours, err);
+
+    for (size_t i = 0; ok && i < inputs->count; i++) {
+        const struct group_offset *mark = &inputs->items[i].mark;
+        bool is_new = is_held_mark(mark) && strcmp(mark->text.uuid, ours) != 0;
+
+        for (size_t j = 0; is_new && j < i; j++) {
+            is_new = !is_held_mark(&inputs->items[j].mark) ||
+                     strcmp(inputs->items[j].mark.text.uuid, mark->text.uuid) != 0;
+        }
+        ok = !is_new || end_transaction(survey, mark->text.uuid, err);
+    }
+    return ok;
+}
+
+bool shared_marks_ask_at_rest(struct survey *survey, struct err *err)
+{
+    return shared_marks_await_rest(survey, err) &&
+           survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err) && end_transactions(survey, err) &&
+           survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err);
+}
+
+bool shared_marks_write(struct survey *survey, struct err *err)
+{
+    struct mark_text mark = {.delivery = DELIVERY_TRANSACTIONAL, .hold = MARK_FREE};
+
+    memset(mark.uuid, '0', UUID_SIZE - 1);
+    memset(mark.incarnation, '0', INCARNATION_SIZE - 1);
+    if (survey->ledger != NULL && ledger_identity(survey->ledger)->incarnation[0] != '\0') {
+        const struct ledger_identity *identity = ledger_identity(survey->ledger);
+
+        memcpy(mark.uuid, identity->uuid, UUID_SIZE);
+        memcpy(mark.incarnation, identity->incarnation, INCARNATION_SIZE);
+        mark.batch = identity->settled;
+    }
+    return survey_write_marks(survey, &mark, err);
+}
+
+/* ---- skip ---- */
+
+static bool is_skipped(const void *arg, const struct survey_partition *partition)
+{
+    const struct command_line_offset *record = arg;
+
+    return survey_is_read(NULL, partition) && partition->partition == record->partition &&
+           strcmp(partition->topic, record->topic) == 0;
+}
+
+static bool on_next_record(void *arg, struct survey_partition *partition,
+                           const rd_kafka_message_t *message, struct err *err)
+{
+    (void)err;
+    *(int64_t *)arg = message->offset;
+    partition->until = message->offset + 1;
+    return true;
+}
+
+/* Only the record that the job reads next can be passed without others. */
+static bool check_is_next(struct survey *survey, struct survey_partition *input, struct err *err)
+{
+    const struct command_line_offset *record = &survey->line.record;
+    int64_t next = -1;
+
+    if (!input->mark.ours || input->mark.text.hold == MARK_ALONE) {
+        return err_set(err, ERR_DECISION, 0, "group '%s' has no mark of a shared job at %s[%d]: %s",
+                       survey->config->group_id, record->topic, (int)record->partition,
+                       advice_command("mend").text);
+    }
+    if (record->offset < input->mark.offset) {
+        return err_set(err, ERR_USAGE, 0,
+                       "%s[%d] offset %" PRId64
+                       " was processed; the job goes on at offset %" PRId64,
+                       record->topic, (int)record->partition, record->offset, input->mark.offset);
+    }
+    if (!survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
+        !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LAST_STABLE, err)) {
+        return false;
+    }
+    input->from = input->mark.offset;
+    input->until = input->from < input->log[OFFSET_LOG_START] ? 0 : input->log[OFFSET_LAST_STABLE];
+    return survey_read(survey, SIDE_INPUTS, CLIENT_INPUT, on_next_record, &next, err) &&
+           (next == record->offset ||
+            err_set(err, ERR_USAGE, 0,
+                    "%s[%d] offset %" PRId64 " isn't the job's next record: it goes on at offset "
+                    "%" PRId64 ". Without a ledger, only that one can be skipped. Start the job, "
+                    "and run the command with which it stops",
+                    record->topic, (int)record->partition, record->offset, input->mark.offset));
+}
+
+bool shared_marks_skip(struct survey *survey, struct err *err)
+{
+    const struct command_line_offset *record = &survey->line.record;
+    struct survey_partition *input;
+
+    if (!survey_ask_topics(survey, err)) {
+        return false;
+    }
+    survey_keep(survey, SIDE_INPUTS, is_skipped, record);
+    input = survey_find(survey, SIDE_INPUTS, record->topic, record->partition);
+    if (input == NULL) {
+        return err_set(err, ERR_USAGE, 0, "the job doesn't read %s[%d]", record->topic,
+                       (int)record->partition);
+    }
+    if (!(survey->line.yes ? shared_marks_ask_at_rest(survey, err)
+                           : survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err)) ||
+        !check_is_next(survey, input, err)) {
+        return false;
+    }
+    input->to = record->offset + 1;
+    answer_add(&survey->answer,
+               "%s[%d] offset %" PRId64 " is given up: group '%s' goes on after it. Without a "
+               "ledger it gets no dead letter, and the reason isn't kept. For dead letters, set "
+               "on.bad.record = set-aside instead.",
+               record->topic, (int)record->partition, record->offset, survey->config->group_id);
+    answer_count_add(&survey->answer.lost, 1);
+    return !survey->line.yes || shared_marks_write(survey, err);
+}
