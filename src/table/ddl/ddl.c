@@ -187,37 +187,6 @@ static void column_learn(const struct ddl *ddl, struct ddl_column *column,
 
 /* ---- fields ---- */
 
-static bool name_is_allowed(const struct dialect *dialect, const char *text, size_t size)
-{
-    for (const char *const *name = dialect->reserved_names; *name != NULL; name++) {
-        if (strcmp(*name, text) == 0) {
-            return false;
-        }
-    }
-    return size > 0 && text_valid(text, size) == size;
-}
-
-/* The name of the field's column; "" if the field's name has a zero byte. With output.table.rules =
- * append also for a name such as kafka_deleted, whose column would change what the table gets. */
-static const char *name_of_column(struct field_map *map, yyjson_val *name, bool is_appended)
-{
-    const char *text = change_json_name(name);
-    enum column_source source;
-
-    text = strlen(text) == yyjson_get_len(name) ? field_map_column_name(map, text) : "";
-    source = is_appended ? column_source_of(text) : FROM_FIELD;
-    return source == FROM_FIELD || source == FROM_HEADERS ? text : "";
-}
-
-bool ddl_may_add(const struct table_def *def, yyjson_val *name)
-{
-    const char *text = name_of_column(def->map, name, def->is_appended);
-
-    return def->count + def->postgres.dropped_count < def->dialect->columns_max &&
-           name_is_allowed(def->dialect, text, strlen(text)) &&
-           !(def->dialect->ignores_case && table_def_column_alike(def, text) != NULL);
-}
-
 /* Finds the column of that name, or adds it. NULL: the name is invalid, or there are too many
  * columns. */
 static struct ddl_column *ddl_find(struct ddl *ddl, const char *text, size_t size,
@@ -225,7 +194,7 @@ static struct ddl_column *ddl_find(struct ddl *ddl, const char *text, size_t siz
 {
     char *name;
 
-    if (!name_is_allowed(dialect, text, size)) {
+    if (!dialect_allows_name(dialect, text, size)) {
         return NULL;
     }
     name = mem_print("%.*s", (int)dialect_name_size(dialect, text, size), text);
@@ -248,7 +217,7 @@ static struct ddl_column *ddl_add(struct ddl *ddl, const struct dialect *dialect
                                   struct field_map *map, const struct change *change,
                                   const struct change_part *part, yyjson_val *name)
 {
-    const char *text = name_of_column(map, name, ddl->is_appended);
+    const char *text = field_map_new_column(map, name, ddl->is_appended);
     struct ddl_column *column = ddl_find(ddl, text, strlen(text), dialect);
 
     if (column != NULL) {
@@ -271,7 +240,7 @@ bool ddl_add_field(struct ddl *ddl, const struct table_def *def, const struct ch
     if (change->row.type == NULL && yyjson_is_null(yyjson_obj_iter_get_val(name))) {
         return false;
     }
-    if (!ddl_may_add(def, name)) {
+    if (!field_map_may_add(def, name)) {
         return false;
     }
     ddl->taken = def->count + def->postgres.dropped_count;

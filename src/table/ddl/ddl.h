@@ -12,28 +12,6 @@
  * ALTER TABLE. Ledgers have this text: never change it. */
 #define DDL_PADS_TIMES "/* oncesink: timestamps have six digits */"
 
-/* What a JSON value is. */
-enum ddl_class { DDL_TEXT, DDL_NUMBER, DDL_BOOLEAN, DDL_STRUCT, DDL_CLASSES };
-
-struct ddl_column {
-    char *name;
-    /* From the record's schema, or else guessed from the values. FIELD_ANY: all were null. */
-    enum field_kind kind;
-    bool is_list; /* an array of `kind` */
-    bool is_guessed;
-    bool is_mixed; /* a guess that must take other values than strings, too */
-    bool is_key;
-    bool is_part;               /* a kafka_ column, whose type no field changes */
-    bool has_two_types;         /* schemas disagree, so the values decide */
-    size_t counts[DDL_CLASSES]; /* of its values, with output.table.rules = append */
-    bool misses_default;        /* a JDBC sink would give the field's default to the older rows */
-    const char *default_expr;   /* NULL = none */
-    /* The source's column has this type of PostGIS or pgvector; NULL = it hasn't. */
-    const char *extension_type;
-    bool is_extension_list; /* an array of that type */
-    char *type;             /* the database's name of that type, if it has the extension; owned */
-};
-
 /* Zero at first. */
 struct ddl {
     struct ddl_column *columns;
@@ -47,9 +25,6 @@ struct ddl {
 };
 
 void ddl_deinit(struct ddl *ddl);
-
-/* False: the table can't have a column for this field, because of its name, or as it is full. */
-bool ddl_may_add(const struct table_def *def, struct yyjson_val *name);
 
 /* Adds a column for the field `name` of the change's row, which has no column in `def`. False: no
  * column can have that name, or the field's type isn't known yet. */

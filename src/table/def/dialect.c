@@ -1,8 +1,9 @@
 #include "table/def/dialect.h"
 
 #include "base/count.h"
+#include "base/text.h"
 #include "protocol/rows.h"
-#include "table/ddl/ddl.h"
+#include "table/def/table_def.h"
 
 #include <strings.h>
 
@@ -269,6 +270,16 @@ size_t dialect_name_size(const struct dialect *dialect, const char *name, size_t
         size--;
     }
     return size;
+}
+
+bool dialect_allows_name(const struct dialect *dialect, const char *text, size_t size)
+{
+    for (const char *const *name = dialect->reserved_names; *name != NULL; name++) {
+        if (strcmp(*name, text) == 0) {
+            return false;
+        }
+    }
+    return size > 0 && text_valid(text, size) == size;
 }
 
 bool dialect_is_same_name(const struct dialect *dialect, const char *a, const char *b)

@@ -4,12 +4,36 @@
 #ifndef DIALECT_H
 #define DIALECT_H
 
+#include "formats/field_type.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 
 struct column;
-struct ddl_column;
 struct table_def;
+
+/* What a JSON value is. */
+enum ddl_class { DDL_TEXT, DDL_NUMBER, DDL_BOOLEAN, DDL_STRUCT, DDL_CLASSES };
+
+/* A column that records need, and their table doesn't have yet (ddl.h). */
+struct ddl_column {
+    char *name;
+    /* From the record's schema, or else guessed from the values. FIELD_ANY: all were null. */
+    enum field_kind kind;
+    bool is_list; /* an array of `kind` */
+    bool is_guessed;
+    bool is_mixed; /* a guess that must take other values than strings, too */
+    bool is_key;
+    bool is_part;               /* a kafka_ column, whose type no field changes */
+    bool has_two_types;         /* schemas disagree, so the values decide */
+    size_t counts[DDL_CLASSES]; /* of its values, with output.table.rules = append */
+    bool misses_default;        /* a JDBC sink would give the field's default to the older rows */
+    const char *default_expr;   /* NULL = none */
+    /* The source's column has this type of PostGIS or pgvector; NULL = it hasn't. */
+    const char *extension_type;
+    bool is_extension_list; /* an array of that type */
+    char *type;             /* the database's name of that type, if it has the extension; owned */
+};
 
 struct dialect {
     /* What does the name of the column's type mean? Sets its `kind`, `is_list` and `size`. */
@@ -40,6 +64,9 @@ extern const struct dialect DIALECT_SQLITE;
 
 /* How many bytes of the name the database keeps. */
 size_t dialect_name_size(const struct dialect *dialect, const char *name, size_t size);
+
+/* False: no column can have that name. */
+bool dialect_allows_name(const struct dialect *dialect, const char *text, size_t size);
 
 /* Both names must be cut to dialect_name_size already. */
 bool dialect_is_same_name(const struct dialect *dialect, const char *a, const char *b);

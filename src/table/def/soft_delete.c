@@ -1,7 +1,6 @@
 #include "table/def/soft_delete.h"
 
-#include "base/mem.h"
-#include "table/ddl/ddl.h"
+#include "table/change/change.h"
 
 #include <strings.h>
 
@@ -68,35 +67,6 @@ void soft_delete_define(struct table_def *def, const struct table_settings *sett
     }
 }
 
-static bool soft_delete_check_missing(const struct table_def *def,
-                                      const struct table_settings *settings, struct err *err)
-{
-    const char *name = soft_delete_name(settings);
-    struct ddl ddl = {0};
-    bool ok = ddl_add_deleted(&ddl, def, def->dialect, settings) &&
-              table_def_column_alike(def, name) == NULL;
-
-    if (!ok) {
-        err_set(err, ERR_SETTINGS, 0,
-                "output.table.deletes = mark: the table %s can't get a column %s. It has one with "
-                "other capitals, or is full, or the name is reserved: set "
-                "output.table.deleted.column",
-                def->name, name);
-    } else if (!settings->create_columns) {
-        char *statement = ddl_statement(&ddl, def, def->name, def->dialect);
-
-        ok = err_set(err, ERR_SETTINGS, 0,
-                     "output.table.deletes = mark: the table %s has no column %s. Set "
-                     "output.create.columns = true, or %s%s",
-                     def->name, name,
-                     def->dialect->is_ledger ? "add it to the table's CREATE TABLE" : "run: ",
-                     def->dialect->is_ledger ? "" : statement);
-        free(statement);
-    }
-    ddl_deinit(&ddl);
-    return ok;
-}
-
 bool soft_delete_check(const struct table_def *def, const struct table_settings *settings,
                        struct err *err)
 {
@@ -104,11 +74,8 @@ bool soft_delete_check(const struct table_def *def, const struct table_settings 
     const char *setting = NULL;
 
     if (def->parts[FROM_DELETED] == NULL) {
-        if (settings->deletes != TABLE_DELETES_MARK) {
+        if (settings->deletes != TABLE_DELETES_MARK || named == NULL) {
             return true;
-        }
-        if (named == NULL) {
-            return soft_delete_check_missing(def, settings, err);
         }
         return err_set(err, ERR_SETTINGS, 0,
                        "output.table.deletes = mark can't use the column %s of the table %s, since "

@@ -16,7 +16,7 @@ struct column *soft_delete_column(const struct table_def *def,
 /* For a new definition: output.table.deleted.column becomes its FROM_DELETED, if it suits. */
 void soft_delete_define(struct table_def *def, const struct table_settings *settings);
 
-/* After that. ERR_SETTINGS: the table doesn't go with output.table.deletes or upsert. */
+/* After that. ERR_SETTINGS: its columns don't go with output.table.deletes or upsert. */
 MUST_CHECK bool soft_delete_check(const struct table_def *def,
                                   const struct table_settings *settings, struct err *err);
 

@@ -467,3 +467,24 @@ bool field_map_check_record(struct field_map *map, const struct change *change, 
             field_map_check_names(map, change->row.json, err) &&
             field_map_check_names(map, change->before.json, err));
 }
+
+/* ---- new columns ---- */
+
+const char *field_map_new_column(struct field_map *map, yyjson_val *name, bool is_appended)
+{
+    const char *text = change_json_name(name);
+    enum column_source source;
+
+    text = strlen(text) == yyjson_get_len(name) ? field_map_column_name(map, text) : "";
+    source = is_appended ? column_source_of(text) : FROM_FIELD;
+    return source == FROM_FIELD || source == FROM_HEADERS ? text : "";
+}
+
+bool field_map_may_add(const struct table_def *def, yyjson_val *name)
+{
+    const char *text = field_map_new_column(def->map, name, def->is_appended);
+
+    return def->count + def->postgres.dropped_count < def->dialect->columns_max &&
+           dialect_allows_name(def->dialect, text, strlen(text)) &&
+           !(def->dialect->ignores_case && table_def_column_alike(def, text) != NULL);
+}

@@ -13,35 +13,6 @@ void headers_define(struct table_def *def, const struct table_settings *settings
     }
 }
 
-bool headers_check_table(const struct table_def *def, const struct table_settings *settings,
-                         struct err *err)
-{
-    struct ddl ddl = {0};
-    bool ok = true;
-
-    if (!headers_need_column(def, settings)) {
-        return true;
-    }
-    if (!ddl_add_part(&ddl, def, def->dialect, FROM_HEADERS)) {
-        ok = err_set(err, ERR_SETTINGS, 0,
-                     "output.table.headers = store: the table %s can't get the column "
-                     "kafka_headers. Fill another table",
-                     def->name);
-    } else if (!settings->create_columns) {
-        char *statement = ddl_statement(&ddl, def, def->name, def->dialect);
-
-        ok = err_set(err, ERR_SETTINGS, 0,
-                     "output.table.headers = store: the table %s needs the column kafka_headers. "
-                     "Set output.create.columns = true, or %s%s",
-                     def->name,
-                     def->dialect->is_ledger ? "add it to the table's CREATE TABLE" : "run: ",
-                     def->dialect->is_ledger ? "" : statement);
-        free(statement);
-    }
-    ddl_deinit(&ddl);
-    return ok;
-}
-
 /* ---- as JSON ---- */
 
 /* Takes headers from *rest up to the next one of that name. False: there is none. */

@@ -7,7 +7,6 @@
 #ifndef HEADERS_H
 #define HEADERS_H
 
-#include "table/ddl/ddl.h"
 #include "table/value/cell.h"
 
 /* For a new definition: finds kafka_headers, if the setting asks for it. */
@@ -19,10 +18,6 @@ static inline bool headers_need_column(const struct table_def *def,
 {
     return settings->headers == TABLE_HEADERS_STORE && def->parts[FROM_HEADERS] == NULL;
 }
-
-/* ERR_SETTINGS: the table lacks the column, and won't get it. */
-MUST_CHECK bool headers_check_table(const struct table_def *def,
-                                    const struct table_settings *settings, struct err *err);
 
 /* The JSON, which is in `room`; null = the record has no headers. */
 struct bytes headers_write(struct bytes headers, struct buffer *room);

@@ -5,7 +5,6 @@
 #include "base/log.h"
 #include "table/value/cell_fit.h"
 #include "table/def/table_form.h"
-#include "table/ddl/ddl.h"
 
 #include <limits.h>
 #include <yyjson.h>
@@ -264,7 +263,7 @@ static void appending_check_names(struct appending *appending)
 
     for (size_t i = 0; i < row->extra_count; i++) {
         if (!yyjson_is_null(yyjson_obj_iter_get_val(row->extras[i])) &&
-            !(may_add && ddl_may_add(def, row->extras[i]))) {
+            !(may_add && field_map_may_add(def, row->extras[i]))) {
             appending_warn_of_raw(appending, def->subject, change_json_name(row->extras[i]),
                                   "the field gets no column");
         }

@@ -316,6 +316,70 @@ static bool target_check_sharing(const struct targets *targets, struct target *t
         target->name);
 }
 
+/* ERR_SETTINGS: the table lacks the column of soft deletes, and won't get it. */
+static bool target_check_deleted(const struct table_def *def, const struct table_settings *settings,
+                                 struct err *err)
+{
+    const char *name = soft_delete_name(settings);
+    struct ddl ddl = {0};
+    bool ok;
+
+    if (settings->deletes != TABLE_DELETES_MARK || def->parts[FROM_DELETED] != NULL) {
+        return true;
+    }
+    ok = ddl_add_deleted(&ddl, def, def->dialect, settings) &&
+         table_def_column_alike(def, name) == NULL;
+    if (!ok) {
+        err_set(err, ERR_SETTINGS, 0,
+                "output.table.deletes = mark: the table %s can't get a column %s. It has one with "
+                "other capitals, or is full, or the name is reserved: set "
+                "output.table.deleted.column",
+                def->name, name);
+    } else if (!settings->create_columns) {
+        char *statement = ddl_statement(&ddl, def, def->name, def->dialect);
+
+        ok = err_set(err, ERR_SETTINGS, 0,
+                     "output.table.deletes = mark: the table %s has no column %s. Set "
+                     "output.create.columns = true, or %s%s",
+                     def->name, name,
+                     def->dialect->is_ledger ? "add it to the table's CREATE TABLE" : "run: ",
+                     def->dialect->is_ledger ? "" : statement);
+        free(statement);
+    }
+    ddl_deinit(&ddl);
+    return ok;
+}
+
+/* The same for the column of output.table.headers. */
+static bool target_check_headers(const struct table_def *def, const struct table_settings *settings,
+                                 struct err *err)
+{
+    struct ddl ddl = {0};
+    bool ok = true;
+
+    if (!headers_need_column(def, settings)) {
+        return true;
+    }
+    if (!ddl_add_part(&ddl, def, def->dialect, FROM_HEADERS)) {
+        ok = err_set(err, ERR_SETTINGS, 0,
+                     "output.table.headers = store: the table %s can't get the column "
+                     "kafka_headers. Fill another table",
+                     def->name);
+    } else if (!settings->create_columns) {
+        char *statement = ddl_statement(&ddl, def, def->name, def->dialect);
+
+        ok = err_set(err, ERR_SETTINGS, 0,
+                     "output.table.headers = store: the table %s needs the column kafka_headers. "
+                     "Set output.create.columns = true, or %s%s",
+                     def->name,
+                     def->dialect->is_ledger ? "add it to the table's CREATE TABLE" : "run: ",
+                     def->dialect->is_ledger ? "" : statement);
+        free(statement);
+    }
+    ddl_deinit(&ddl);
+    return ok;
+}
+
 bool target_check(struct targets *targets, struct target *target, struct err *err)
 {
     const struct table_settings *settings = &targets->config->table;
@@ -341,8 +405,8 @@ bool target_check(struct targets *targets, struct target *target, struct err *er
                        "that column of the table %s",
                        def->name);
     }
-    if (!soft_delete_check(def, settings, err) || !append_check_table(def, settings, err) ||
-        !headers_check_table(def, settings, err)) {
+    if (!soft_delete_check(def, settings, err) || !target_check_deleted(def, settings, err) ||
+        !append_check_table(def, settings, err) || !target_check_headers(def, settings, err)) {
         return false;
     }
     if (settings->version != NULL &&

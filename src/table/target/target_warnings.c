@@ -128,7 +128,7 @@ static void warnings_extras(struct target *target, const struct change *change,
         if (strlist_has(&warnings->left_out, name)) {
             continue;
         }
-        if (!ddl_may_add(target->def, row->extras[i])) {
+        if (!field_map_may_add(target->def, row->extras[i])) {
             const struct column *alike =
                 table_def_column_alike(target->def, field_map_column_name(target->def->map, name));
 

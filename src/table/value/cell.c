@@ -7,7 +7,6 @@
 #include "protocol/rows.h"
 #include "table/value/cell_warnings.h"
 #include "table/def/table_form.h"
-#include "table/ddl/ddl.h"
 #include "table/value/logical_type_time.h"
 
 #include <ctype.h>

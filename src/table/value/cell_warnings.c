@@ -1,7 +1,6 @@
 #include "table/value/cell_warnings.h"
 
 #include "protocol/rows.h"
-#include "table/ddl/ddl.h"
 #include "table/value/logical_type.h"
 
 #include <ctype.h>
