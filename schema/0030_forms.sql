@@ -15,12 +15,5 @@ DROP TABLE oncesink_old_table;
 -- A job that began before step 23 has skipped each topic that is named like an output.
 UPDATE OR IGNORE oncesink_state SET kind = 'patterns', value = 'undecided' WHERE kind = 'upgraded_from';
 
--- Under output.table.rules = append, a column kafka_schema was a field's unless its table had a certain comment.
--- Nothing reads that comment any more, so these tables are noted here (append_check_schema_column).
-INSERT INTO oncesink_state
-SELECT 'schema_column', name, '', 0 FROM sqlite_schema
-WHERE type = 'table' AND instr(sql, 'kafka_schema') AND NOT instr(sql, 'oncesink: rules of 0.8')
-UNION
-SELECT 'schema_column', path, '', 0 FROM oncesink_schema
-WHERE registry = 'postgresql' AND instr(answer, '"name":"kafka_schema"') AND NOT instr(answer, ',"of_0_8":true');
+-- A cached definition no longer tells of a table's comment.
 UPDATE oncesink_schema SET answer = replace(answer, ',"of_0_8":true', '') WHERE registry = 'postgresql';

@@ -128,7 +128,7 @@ void check_sample_table(struct check *check, struct ledger *ledger, struct targe
         struct change change;
 
         change_read(&change, target_schemas(target), &batch, &sample.records, i);
-        append_read_event(&change, &check->config->table);
+        append_read_event(&change, target->def, &check->config->table);
         unreadable_count +=
             table_sample_is_unreadable(&sample, target, &change, &unreadable) ? 1 : 0;
         if (target->def != NULL) {

@@ -19,8 +19,11 @@ bool ledger_form_find(struct ledger *ledger, const char *table, bool in_database
 
     *form_out = 0;
     while (ledger_next(ledger, row, &ok, err)) {
-        ok = table_form_parse(ledger_text(row, 0), form_out) ||
+        unsigned form = 0;
+
+        ok = table_form_parse(ledger_text(row, 0), &form) ||
              ledger_damaged(ledger, err, "a form in oncesink_table_forms");
+        *form_out |= form;
     }
     return ok;
 }
@@ -28,7 +31,8 @@ bool ledger_form_find(struct ledger *ledger, const char *table, bool in_database
 bool ledger_form_forget(struct ledger *ledger, const char *table, bool in_database, struct err *err)
 {
     static const char DROP_SQL[] =
-        "SELECT printf('DROP TRIGGER main.\"%w\"', name) FROM main.sqlite_schema "
+        "SELECT group_concat(printf('DROP TRIGGER main.\"%w\"', name), ';') "
+        "FROM main.sqlite_schema "
         "WHERE type = 'trigger' AND name GLOB 'oncesink_form_*' AND tbl_name = ? COLLATE NOCASE";
 
     assert(ledger->in_transaction);

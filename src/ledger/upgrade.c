@@ -91,6 +91,37 @@ static bool upgrade_forms(struct ledger *ledger, int64_t schema, struct err *err
     return ok;
 }
 
+/* Release 0.8 knew the types of events only in a table of --append that had its comment. */
+#define APPENDED_SQL                                                                               \
+    "WITH defined AS (SELECT name, 0 AS in_database, sql AS text FROM sqlite_schema "              \
+    "WHERE type = 'table' AND NOT instr(sql, 'oncesink: rules of 0.8') UNION ALL "                 \
+    "SELECT path, 1, answer FROM oncesink_schema "                                                 \
+    "WHERE registry = 'postgresql' AND NOT instr(answer, '\"of_0_8\":true')), "                    \
+    "old AS (SELECT name, in_database, trim(iif(instr(text, 'kafka_schema'), 'schema-field', '') " \
+    "|| iif(EXISTS (SELECT 1 FROM oncesink_setting WHERE name = 'value.format' AND "               \
+    "(value GLOB 'avro*' OR value GLOB 'registry*')), ' untyped-unions', '')) AS form "            \
+    "FROM defined WHERE instr(text, 'kafka_raw') OR instr(text, 'kafka_value')) "
+
+static bool upgrade_appended(struct ledger *ledger, struct err *err)
+{
+    static const char DATABASE_SQL[] =
+        APPENDED_SQL "INSERT INTO oncesink_state SELECT 'database_form', name, form, 0 FROM old "
+                     "WHERE in_database AND form <> '' "
+                     "ON CONFLICT DO UPDATE SET value = value || ' ' || excluded.value";
+    static const char LEDGER_SQL[] =
+        APPENDED_SQL "SELECT group_concat(printf('CREATE TRIGGER main.\"oncesink_form_%w append\" "
+                     "AFTER UPDATE OF oncesink_form ON \"%w\" BEGIN SELECT %Q; END', "
+                     "name, name, form), ';') FROM old WHERE NOT in_database AND form <> ''";
+    bool appends = false;
+
+    return ledger_ask_if(ledger, &appends, err,
+                         "SELECT 1 FROM oncesink_setting "
+                         "WHERE name = 'output.table.rules' AND value = 'append'") &&
+           (!appends || (ledger_run(ledger, err, DATABASE_SQL) &&
+                         ledger_exec_made(ledger, ledger_rows(ledger, err, LEDGER_SQL),
+                                          "store the forms of its tables", err)));
+}
+
 /* ---- what else a release has left ---- */
 
 /* In a partitioned copy, 0.4 found a row by the whole primary key, and 0.5 by the record's key.
@@ -119,8 +150,9 @@ static bool upgrade_json(struct ledger *ledger, int64_t schema, struct err *err)
 
 bool upgrade_ledger(struct ledger *ledger, int64_t schema, struct err *err)
 {
-    return upgrade_forms(ledger, schema, err) && ledger_run(ledger, err, PARTITIONED_SQL) &&
-           ledger_run(ledger, err, REFUSED_SQL) && upgrade_json(ledger, schema, err);
+    return upgrade_forms(ledger, schema, err) && upgrade_appended(ledger, err) &&
+           ledger_run(ledger, err, PARTITIONED_SQL) && ledger_run(ledger, err, REFUSED_SQL) &&
+           upgrade_json(ledger, schema, err);
 }
 
 /* ---- the job's row in PostgreSQL ---- */

@@ -1,6 +1,7 @@
 #include "job/database/database_columns.h"
 
 #include "base/log.h"
+#include "table/def/table_form.h"
 #include "table/def/warning.h"
 #include "table/target/target.h"
 
@@ -52,7 +53,9 @@ static bool columns_define_target(const struct database_columns *columns, struct
                              err)) {
         return false;
     }
-    if (columns->is_shared && target->def != NULL && target->def->form != 0) {
+    /* Untyped unions change no key, and only the spelling of bytes. */
+    if (columns->is_shared && target->def != NULL &&
+        (target->def->form & ~(unsigned)FORM_UNTYPED_UNIONS) != 0) {
         return err_set(
             err, ERR_SETTINGS, 0,
             "group.share = true can't go with the table %s: it keeps an older form, which only "

@@ -89,7 +89,7 @@ void table_run_read(const struct table_run *table_run, struct change *change, si
     if (table_run->targets->config->table.rules == TABLE_RULES_JDBC) {
         jdbc_rewrite_delete(change, topic->target->def, &table_run->targets->config->table);
     }
-    append_read_event(change, &table_run->targets->config->table);
+    append_read_event(change, topic->target->def, &table_run->targets->config->table);
 }
 
 static bool table_run_set_aside(struct table_run *table_run, size_t record, const char *reason,
@@ -312,9 +312,6 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
 
     alter_check_types(&target->alter, target->def, change, &topic->drift.source);
     fits = table_run_make_row(table_run, change, record, is_usual);
-    if (!append_check_schema_column(target->def, err)) {
-        return false;
-    }
     if (row->has_misfit) {
         alter_check_misfits(&target->alter, target->def, row);
     }

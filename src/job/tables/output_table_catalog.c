@@ -27,18 +27,6 @@ static void catalog_make_deleted_a_field(struct table_def *def, const struct tab
     }
 }
 
-static bool catalog_load_schema_column(struct ledger *ledger, const char *name,
-                                       struct table_def *def, struct err *err)
-{
-    char *value = NULL;
-    bool ok = table_def_column(def, "kafka_schema", strlen("kafka_schema"), 0) == NULL ||
-              ledger_state_find(ledger, "schema_column", name, &value, err);
-
-    def->had_schema_column = value != NULL;
-    free(value);
-    return ok;
-}
-
 /* Takes `def`, which may be NULL. */
 static bool catalog_define(struct output_table *table, struct target *target, struct table_def *def,
                            struct err *err)
@@ -49,8 +37,7 @@ static bool catalog_define(struct output_table *table, struct target *target, st
         output_table_drop(table);
     }
     if (def != NULL) {
-        if (!catalog_load_schema_column(table->ledger, target->name, def, err) ||
-            !output_table_find_form(table, target->name, &form, err)) {
+        if (!output_table_find_form(table, target->name, &form, err)) {
             table_def_free(def);
             return false;
         }

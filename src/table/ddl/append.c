@@ -1,14 +1,26 @@
 #include "table/ddl/append.h"
 
 #include "config/config_table.h"
+#include "table/def/table_form.h"
 
 #include <yyjson.h>
 
+static bool column_takes_name(const struct column *column)
+{
+    return !column->is_list && (column->kind == COLUMN_TEXT || column->kind == COLUMN_ANY ||
+                                column->kind == COLUMN_OTHER);
+}
+
 void append_define(struct table_def *def, const struct table_settings *settings)
 {
+    const struct column *schema = table_def_column(def, "kafka_schema", strlen("kafka_schema"), 0);
+
     def->is_appended = settings->rules == TABLE_RULES_APPEND;
-    if (def->is_appended) {
-        table_def_take_column(def, FROM_RAW);
+    if (!def->is_appended) {
+        return;
+    }
+    table_def_take_column(def, FROM_RAW);
+    if (schema != NULL && column_takes_name(schema) && !(def->form & FORM_SCHEMA_FIELD)) {
         table_def_take_column(def, FROM_SCHEMA);
     }
 }
@@ -73,28 +85,6 @@ static bool append_check_columns(const struct table_def *def, const struct table
     return ok;
 }
 
-static bool column_takes_name(const struct column *column)
-{
-    return !column->is_list && (column->kind == COLUMN_TEXT || column->kind == COLUMN_ANY ||
-                                column->kind == COLUMN_OTHER);
-}
-
-bool append_check_schema_column(const struct table_def *def, struct err *err)
-{
-    const struct column *column = def->parts[FROM_SCHEMA];
-
-    if (column == NULL ||
-        (column_takes_name(column) && !(def->had_schema_column && column->has_field))) {
-        return true;
-    }
-    return err_set(err, ERR_DECISION, 0,
-                   "the column kafka_schema of the table %s holds the field of that name, but the "
-                   "job needs that column for the type of each event. Add kafka_schema:own_schema "
-                   "to output.table.rename, and run: ALTER TABLE %s RENAME COLUMN kafka_schema TO "
-                   "own_schema",
-                   def->name, def->root_name);
-}
-
 bool append_check_table(const struct table_def *def, const struct table_settings *settings,
                         struct err *err)
 {
@@ -116,12 +106,14 @@ bool append_check_table(const struct table_def *def, const struct table_settings
 }
 
 /* `before` may have made-up values beside the key. Its schema also describes a key without one. */
-void append_read_event(struct change *change, const struct table_settings *settings)
+void append_read_event(struct change *change, const struct table_def *def,
+                       const struct table_settings *settings)
 {
     if (settings->rules != TABLE_RULES_APPEND) {
         return;
     }
-    if (change->row.type != NULL && change->row.type->branch != NULL) {
+    if (change->row.type != NULL && change->row.type->branch != NULL &&
+        !(def != NULL && (def->form & FORM_UNTYPED_UNIONS))) {
         change->row.type = change->row.type->branch;
     }
     if (change->op != CHANGE_DELETE) {

@@ -17,12 +17,11 @@ void append_define(struct table_def *def, const struct table_settings *settings)
 MUST_CHECK bool append_check_table(const struct table_def *def,
                                    const struct table_settings *settings, struct err *err);
 
-/* After a record has become a row. ERR_DECISION: the column kafka_schema is a field's. */
-MUST_CHECK bool append_check_schema_column(const struct table_def *def, struct err *err);
-
 /* After change_read. A union's branch gets its types. A delete's `row` becomes the fields of its
- * key, so that a query for a row's history finds it; without a key, the old row. */
-void append_read_event(struct change *change, const struct table_settings *settings);
+ * key, so that a query for a row's history finds it; without a key, the old row. `def`: NULL =
+ * the table is missing. */
+void append_read_event(struct change *change, const struct table_def *def,
+                       const struct table_settings *settings);
 
 /* Adds the columns that the table lacks for this record, apart from those for its fields. True:
  * there are some. */

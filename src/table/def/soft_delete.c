@@ -44,7 +44,7 @@ static const char *soft_delete_fault(const struct table_def *def, const struct c
         return "the job or the database fills it with something else";
     }
     if (strcasecmp(column->name, USUAL_NAME) == 0) {
-        return "an earlier release has filled it from a field";
+        return "the table's form deleted-field makes it an ordinary column";
     }
     if (table_key_has(table_def_primary(def), (size_t)(column - def->columns))) {
         return "it is in the primary key";

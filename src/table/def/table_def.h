@@ -188,9 +188,8 @@ struct table_def {
     struct field_map *map; /* of the topic whose record is read; NULL = there is no mapping */
 
     /* From the ledger, and from SQLite's catalog. */
-    unsigned form;          /* bits of enum table_form (table_form.h) */
-    bool pads_times;        /* SQLite's: its declaration has DDL_PADS_TIMES */
-    bool had_schema_column; /* it had kafka_schema when that name was still a field's */
+    unsigned form;   /* bits of enum table_form (table_form.h) */
+    bool pads_times; /* SQLite's: its declaration has DDL_PADS_TIMES */
 
     struct table_cache cache;
 };

@@ -6,8 +6,9 @@
 
 /* In the order of the bits. Ledgers and oncesink_job have these words: never change one. */
 static const char *const FORM_WORDS[] = {
-    "keeps-envelope", "whole-key",  "short-numbers", "untyped",       "raw-keys",   "raw-values",
-    "raw-times",      "parsed-key", "own-identity",  "deleted-field", "mixed-keys",
+    "keeps-envelope", "whole-key",    "short-numbers",  "untyped",      "raw-keys",
+    "raw-values",     "raw-times",    "parsed-key",     "own-identity", "deleted-field",
+    "mixed-keys",     "schema-field", "untyped-unions",
 };
 
 static const char *const PARTITIONED_WORDS[] = {

@@ -117,8 +117,9 @@ static inline const struct table_key *field_map_key(const struct table_def *def)
     return def->map == NULL ? NULL : def->map->key;
 }
 
-/* The name of the field's new column; "" if the field's name has a zero byte. With output.table.rules =
- * append also for a name such as kafka_deleted, whose column would change what the table gets. */
+/* The name of the field's new column; "" if the field's name has a zero byte. With
+ * output.table.rules = append also for a name such as kafka_deleted, whose column would change what
+ * the table gets. */
 const char *field_map_new_column(struct field_map *map, struct yyjson_val *name, bool is_appended);
 
 /* False: the table can't have a column for this field, because of its name, or as it is full. */

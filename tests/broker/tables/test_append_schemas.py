@@ -752,6 +752,7 @@ def create_old_table(line, has_comment=False, **more):
     with contextlib.closing(sqlite3.connect(line.folder / f"{line.name}.db", isolation_level=None)) as ledger:
         ledger.executescript("PRAGMA synchronous = OFF;" + "".join(step.read_text() for step in STEPS_OF_0_8))
         ledger.execute("INSERT INTO oncesink_ledger (id, uuid, job, created_wall_ms) VALUES (1, ?, ?, 1)", [uuid.uuid4().hex, line.name])
+        ledger.execute("INSERT INTO oncesink_setting VALUES ('output.table.rules', 'append'), ('value.format', 'registry')")
         if line.database:
             ledger.execute("INSERT INTO oncesink_schema VALUES ('postgresql', 't', ?, 1)",
                            [json.dumps(cached | ({"of_0_8": True} if has_comment else {}), separators=(",", ":"))])
@@ -773,21 +774,27 @@ def test_a_table_of_0_7_goes_on_with_types_and_the_ids_of_deletes(line):
 WITH_OWN_SCHEMA = avro(record("a.Made", id="int", kafka_schema="string")), {"id": 1, "kafka_schema": "mine"}
 
 
-def test_a_table_of_0_7_with_a_field_kafka_schema_is_refused_with_a_way_out(line):
+def test_a_table_of_0_7_keeps_its_field_kafka_schema(line):
     create_old_table(line, kafka_schema="text")
-    line.execute("INSERT INTO t (kafka_offset, kafka_schema) VALUES (-1, 'old')")
+    line.write(avro(record("a.Made", id="int")), {"id": 0})
     line.write(*WITH_OWN_SCHEMA)
-    rename, statement = re.search(r"Add (\S+) to output.table.rename, and run: (ALTER .* own_schema)",
-                                  line.run("--append", *line.formats, code=77)).groups()
-    line.execute(statement)
-    line.append(f"-Xoutput.table.rename={rename}")
-    assert [tuple(row.values()) for row in line.rows("own_schema, kafka_schema")] == [("old", None), ("mine", "a.Made")]
+    line.append()
+    assert line.column("kafka_schema") == [None, "mine"]
 
 
-def test_a_column_kafka_schema_that_takes_no_name_is_refused(line):
-    create_old_table(line, kafka_schema="integer")
-    line.write(avro(record("a.Made", id="int")), {"id": 1})
-    assert "holds the field of that name" in line.run("--append", *line.formats, code=77)
+def test_a_table_of_0_7_keeps_the_bytes_of_a_union_as_base64(line):
+    create_old_table(line, raw="text")
+    line.write(avro([record("a.Made", id="int", raw="bytes"), record("a.Sold", id="int")]),
+               branch("a.Made", {"id": 1, "raw": {"$bytes": b"abcd".hex()}}))
+    line.append()
+    assert line.column("raw") == ["YWJjZA=="]
+
+
+def test_a_column_kafka_schema_that_takes_no_name_is_an_ordinary_one(line):
+    create_old_table(line, has_comment=True, kafka_schema="integer")
+    line.write(avro(record("a.Made", id="int", kafka_schema="int")), {"id": 1, "kafka_schema": 7})
+    line.append()
+    assert line.column("kafka_schema") == [7]
 
 
 def test_a_table_of_0_8_keeps_a_field_kafka_schema_in_kafka_raw(line):
