@@ -153,7 +153,8 @@ def can_join(pieces: str, words: list[str]) -> bool:
 
 def faults_of_tests(top: pathlib.Path, texts: str) -> Iterator[str]:
     """A check for an absent sentence never fails by itself, so its words must stand in one string."""
-    texts += "".join(file.read_text() for kind in ("*.sql", "*.py") for file in (top / "src").rglob(kind))
+    texts += "".join(file.read_text() for kind in ("src/**/*.sql", "tools/recover/**/*.sql", "tools/demos/*.*")
+                     for file in top.glob(kind))
     pieces = re.sub(r"[^\w%\n]*(%[-.*\d]*[a-z]+|\n)[^\w%\n]*", "|", texts)
     for file in sorted((top / "tests").rglob("*.py")):
         for line, words, is_absent in sought_in(file):

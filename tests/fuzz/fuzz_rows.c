@@ -244,7 +244,8 @@ static bool job_run_batch(struct fuzzed_job *job, struct records *records, struc
 
 /* They are for people, and SQLite would compile them again after each DDL. */
 static const char DROP_VIEWS_SQL[] =
-    "SELECT group_concat('DROP VIEW ' || name, ';') FROM sqlite_schema WHERE type = 'view'";
+    "SELECT group_concat('DROP VIEW ' || name, ';') FROM sqlite_schema "
+    "WHERE type = 'view' AND name <> 'oncesink_table_forms'";
 
 /* A new ledger would take longer than all the rest. So each kind of job has one that is emptied. */
 static struct ledger *empty_ledger(bool is_for_database)
