@@ -107,6 +107,7 @@ static struct bytes json_value(struct record_json *json, struct bytes item)
 {
     char *copy;
     yyjson_doc *doc;
+    const char *text;
 
     if (item.size == 0 || item.at[0] == 'n') {
         return (struct bytes){.size = -1};
@@ -116,9 +117,10 @@ static struct bytes json_value(struct record_json *json, struct bytes item)
         return item;
     }
     doc = change_json_read(item);
-    assert(doc != NULL); /* SQLite has checked the text */
+    text = yyjson_get_str(yyjson_doc_get_root(doc));
+    assert(text != NULL); /* SQLite has checked the text */
     item.size = (int64_t)yyjson_get_len(doc->root);
-    memcpy(copy, yyjson_get_str(doc->root), (size_t)item.size + 1);
+    memcpy(copy, text, (size_t)item.size + 1);
     yyjson_doc_free(doc);
     return item;
 }
