@@ -4,11 +4,11 @@
  *
  * Which tables are old? In a ledger of 0.3 or before, all. Releases 0.4 to 0.8 have noted them:
  *
- *     oncesink_ledger.origin          the ledger's last schema before 0.4
- *     oncesink_ledger.upgraded_from   not null: 0.1 or 0.2 has used the ledger
- *     a trigger oncesink_origin_*     is on each old table of the ledger
- *     oncesink_old_table              lists the old virtual tables, and those of PostgreSQL
- *     its row 'without 0.4'           is no table: 0.4 has never gone on with these tables
+ * - oncesink_ledger.origin has the ledger's last schema before 0.4.
+ * - oncesink_ledger.upgraded_from is set if 0.1 or 0.2 has used the ledger.
+ * - Each old table of the ledger has a trigger oncesink_origin_*.
+ * - oncesink_old_table lists the old virtual tables, and the old tables of PostgreSQL.
+ * - Its row 'without 0.4' is no table. That row means that 0.4 has never used these tables.
  *
  * Since 0.5, the job's row in PostgreSQL has had that list as `old_tables`. */
 #include "ledger/upgrade.h"
