@@ -101,6 +101,10 @@ static bool table_run_set_aside(struct table_run *table_run, size_t record, cons
         definition_error_topic(&run->batch->definition, run->batch->ranges[input->range].input);
     const char *why = config_topic_fault(topic, &run->batch->definition, run->two_clusters);
 
+    if (table_run->row.is_table_fault) {
+        err_set(err, ERR_DECISION, 0, "%s", reason);
+        return err_about(err, table_run_topic(table_run, record)->topic);
+    }
     if (topic[0] != '\0' && why != NULL) {
         return err_set(err, ERR_DECISION, 0, "output.table: the dead-letter topic '%s' %s", topic,
                        why);

@@ -6,6 +6,7 @@
 #include "table/def/soft_delete.h"
 
 #include <stdio.h>
+#include <stdarg.h>
 #include <yyjson.h>
 
 /* ---- memory ---- */
@@ -43,6 +44,20 @@ enum { SUBJECT_SHOWN = 64 }; /* bytes: any name of PostgreSQL fits */
 void row_refuse(struct row *row, const char *subject, const char *why)
 {
     snprintf(row->fault, ROW_FAULT_SIZE, "%.*s: %s", err_fit(subject, SUBJECT_SHOWN), subject, why);
+    row->is_table_fault = false;
+}
+
+bool row_refuse_table(struct row *row, const char *format, ...)
+{
+    char text[2 * ROW_FAULT_SIZE];
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(text, sizeof(text), format, args);
+    va_end(args);
+    snprintf(row->fault, ROW_FAULT_SIZE, "%.*s", err_fit(text, ROW_FAULT_SIZE - 1), text);
+    row->is_table_fault = true;
+    return false;
 }
 
 void row_warn_of_reset(const struct table_def *def, struct column *column)
@@ -333,6 +348,7 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
     };
 
     row_reserve(row, def->count + 1);
+    row->is_table_fault = false;
     row->fault[0] = '\0';
     row->culprit = NULL;
     row->may_have_new_key = row->lacks_values = row->delete_follows = row->has_misfit = false;

@@ -37,7 +37,7 @@ struct row_source {
 };
 
 enum {
-    ROW_FAULT_SIZE = 256,
+    ROW_FAULT_SIZE = 1024,
     ROW_LARGE_BYTES = 100, /* PostgreSQL hardly ever stores a smaller value apart (TOAST) */
 };
 
@@ -76,6 +76,7 @@ struct row {
      * one). */
     char fault[ROW_FAULT_SIZE];
     struct yyjson_val *culprit;
+    bool is_table_fault; /* see row_refuse_table */
 
     struct field *fields; /* of a write: the field of each column */
 
@@ -108,6 +109,11 @@ const struct table_key *row_usual_key(const struct table_def *def,
 
 /* Fills `fault` with "SUBJECT: WHY". */
 void row_refuse(struct row *row, const char *subject, const char *why);
+
+/* Fills `fault`, and returns false. The table or a setting is at fault, and not this record. So
+ * on.bad.record doesn't apply: the topic waits until a person has pasted what the text names. */
+bool row_refuse_table(struct row *row, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 
 /* True, and fills `fault`, if the "key" or "value" begins with a schema registry's id. */
 bool row_refuse_schema_id(struct row *row, const struct change_part *part, const char *name);
