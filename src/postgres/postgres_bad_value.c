@@ -1,36 +1,20 @@
-/* PostgreSQL has refused a single row: finds the column and the value, if its error doesn't name
- * them. */
+/* PostgreSQL has refused a single row: finds the column, if its error doesn't name it. */
 #include "postgres/postgres_writer.h"
 
 #include "base/text.h"
 #include "table/value/nul.h"
 
-enum { VALUE_SHOWN = 100 }; /* bytes of it in a message */
-
-static bool writer_name_column(struct postgres_writer *writer, struct bytes line, size_t culprit,
-                               struct err *err)
+static bool writer_name_column(struct postgres_writer *writer, size_t culprit, struct err *err)
 {
-    struct bytes value = {.size = -1};
-    char *shown;
-    char flag;
-
-    (void)rows_take_value(&line);
-    for (size_t i = 0; i <= culprit; i++) {
-        value = postgres_writer_take_value(writer, &writer->maps[i], &line, &flag);
-    }
-    shown = mem_print("%.*s", (int)(value.size < ERR_TEXT_MAX ? value.size : ERR_TEXT_MAX),
-                      value.size < 0 ? "" : value.at);
-    snprintf(err->text + strlen(err->text), sizeof(err->text) - strlen(err->text),
-             " (column %s: \"%.*s\")", writer->maps[culprit].column->name,
-             err_fit(shown, VALUE_SHOWN), shown);
+    snprintf(err->text + strlen(err->text), sizeof(err->text) - strlen(err->text), " (column %s)",
+             writer->maps[culprit].column->name);
     text_clean(err->text, sizeof(err->text));
     err->kind = ERR_CONTENT;
-    free(shown);
     return postgres_write_roll_back(writer->postgres, err);
 }
 
 /* PostgreSQL doesn't say which column's value is invalid, and some types report that with the
- * SQLSTATE of another error. So each value is tried by itself. If one fails, `err` names it and is
+ * SQLSTATE of another error. So each value is tried by itself. If one fails, `err` names its column and is
  * ERR_CONTENT. False: the values couldn't be tried. */
 static bool writer_find_column(struct postgres_writer *writer, struct bytes line, struct err *err)
 {
@@ -59,7 +43,7 @@ static bool writer_find_column(struct postgres_writer *writer, struct bytes line
     }
     *err = why;
     return ok && (why.kind == ERR_CONTENT || why.kind == ERR_DECISION) &&
-           writer_name_column(writer, line, postgres_refused_line(writer->postgres) - 1, err);
+           writer_name_column(writer, postgres_refused_line(writer->postgres) - 1, err);
 }
 
 static const char *writer_zero_advice(const struct postgres_writer *writer, size_t index,

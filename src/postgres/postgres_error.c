@@ -5,6 +5,7 @@
 #include "postgres/postgres_internal.h"
 
 #include "base/log.h"
+#include "base/mem.h"
 #include "base/strbuf.h"
 #include "base/text.h"
 
@@ -141,6 +142,63 @@ static const char *postgres_read_context(struct postgres *postgres, const char *
     return rest[0] == ',' ? rest + strspn(rest, ", ") : "";
 }
 
+/* The text, with … for all between the first `open` and the last `close`. Takes the text. */
+static char *text_hide(char *text, const char *open, const char *close)
+{
+    const char *begin = strstr(text, open);
+    const char *end = "";
+    char *hidden;
+
+    if (begin == NULL) {
+        return text;
+    }
+    begin += strlen(open);
+    for (const char *at = begin; (at = strstr(at, close)) != NULL; at++) {
+        end = at;
+    }
+    hidden = mem_print("%.*s…%s", (int)(begin - text), text, end);
+    free(text);
+    return hidden;
+}
+
+/* PostgreSQL quotes a value that it can't read, with the marks of its language. Takes the text. */
+static char *text_hide_quoted(char *text)
+{
+    const char *german = strstr(text, "»");
+    const char *french = strstr(text, "«");
+
+    if (german != NULL && french != NULL) {
+        text = german < french ? text_hide(text, "»", "«") : text_hide(text, "«", "»");
+    }
+    return text_hide(text, "\"", "\"");
+}
+
+/* Log, events and the page show these texts, so they must have no value of a row. The detail of a
+ * constraint is "Key (id)=(7) …" or "Failing row contains (7, tea)". Takes both texts. */
+static void error_hide_values(const PGresult *result, bool names_column, char **words,
+                              char **detail)
+{
+    const bool is_constraint = field_begins(result, PG_DIAG_SQLSTATE, "23") ||
+                               field_begins(result, PG_DIAG_SQLSTATE, "44");
+    const bool is_value = field_begins(result, PG_DIAG_SQLSTATE, "22") &&
+                          !field_begins(result, PG_DIAG_SOURCE_FILE, "guc");
+
+    if (!is_constraint &&
+        (is_value || names_column || field_begins(result, PG_DIAG_SOURCE_FILE, "tsquery") ||
+         field_begins(result, PG_DIAG_SOURCE_FILE, "tsvector"))) {
+        *words = text_hide_quoted(*words);
+    }
+    if (names_column || is_value) {
+        *detail = text_hide_quoted(*detail);
+    } else if (is_constraint) {
+        const bool is_key = !field_begins(result, PG_DIAG_SQLSTATE, "23502") &&
+                            !field_begins(result, PG_DIAG_SQLSTATE, "23514") &&
+                            strstr(*detail, ")=(") != NULL;
+
+        *detail = text_hide(*detail, is_key ? ")=(" : "(", ")");
+    }
+}
+
 bool postgres_refuse(struct postgres *postgres, const PGresult *result, struct err *err)
 {
     const char *state = pq.PQresultErrorField(result, PG_DIAG_SQLSTATE);
@@ -168,9 +226,16 @@ bool postgres_refuse(struct postgres *postgres, const PGresult *result, struct e
     } else if (column[0] != '\0' || detail == NULL) {
         detail = column;
     }
-    err_set(err, kind, 0, "PostgreSQL: %.*s%s%.*s%s", err_fit(words, DETAIL_SHOWN), words,
-            detail[0] == '\0' ? "" : " (", err_fit(detail, DETAIL_SHOWN), detail,
-            detail[0] == '\0' ? "" : ")");
+
+    char *said = mem_text(words);
+    char *more = mem_text(detail);
+
+    error_hide_values(result, column[0] != '\0', &said, &more);
+    err_set(err, kind, 0, "PostgreSQL: %.*s%s%.*s%s", err_fit(said, DETAIL_SHOWN), said,
+            more[0] == '\0' ? "" : " (", err_fit(more, DETAIL_SHOWN), more,
+            more[0] == '\0' ? "" : ")");
+    free(said);
+    free(more);
     if (field_begins(result, PG_DIAG_SOURCE_FUNCTION,
                      "check_enable_rls")) { /* row_security = off */
         char *role = strbuf_quote(pq.PQuser(postgres->connection), '"');

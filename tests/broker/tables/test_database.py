@@ -145,7 +145,8 @@ def test_refused_rows_are_set_aside_with_postgresqls_words(new_table, database, 
     assert database.rows("SELECT id FROM t ORDER BY id") == [(n,) for n in range(500) if n not in bad]
     reasons = dict(case.rows("SELECT offset, reason FROM set_aside_records"))
     assert sorted(reasons) == bad
-    assert 'invalid input syntax for type integer: "many" (column cents' in reasons[50] and '"not_negative"' in reasons[51]
+    assert 'invalid input syntax for type integer: "…" (column cents' in reasons[50] and "many" not in reasons[50]
+    assert '"not_negative" (Failing row contains (…).)' in reasons[51]
     errors = [json.loads(value) for _, value in case.read("error")]
     assert sorted(int(error["is"]["id"]) for error in errors) == bad
     assert {error["table"] for error in errors} == {"db.t"}
