@@ -430,12 +430,12 @@ NAMES
     done
 }
 
-@test "a list that replaces an earlier one warns of the entry that is lost" {
+@test "a list that would drop an entry of an earlier one is refused" {
     echo "output.create.tables = true" >>job.conf
     for list in exclude include; do
         run_it --check -X output.table=t -X output.table.$list=pw -X output.table.$list=pin job.conf
-        [ "$status" -eq 0 ]
-        complains_of "output.table.$list replaces the earlier list" "pw no longer counts"
+        [ "$status" -eq 78 ]
+        complains_of "output.table.$list would replace the earlier list" "drop its entry pw"
     done
     printf 'output.table = t\noutput.table.exclude = pw\n' >>job.conf
     run_it --check -X output.table.exclude=pin job.conf
