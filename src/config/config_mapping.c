@@ -1,9 +1,12 @@
 #include "config/config_mapping.h"
 
+#include "base/count.h"
 #include "base/mem.h"
+#include "base/strbuf.h"
 #include "base/text.h"
 #include "config/config_match.h"
 #include "config/config_table.h"
+#include "formats/field_type.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -80,6 +83,87 @@ static bool check_entries(const struct config *config, const char *name, const c
            err_set(err, ERR_SETTINGS, 0, "%s: %s %s", config_row_origin(config, name), name, why);
 }
 
+/* Avro's names, where it has one. */
+static const struct {
+    const char *name;
+    struct field_type type;
+} TYPES[] = {
+    {"boolean", {.kind = FIELD_BOOLEAN}},
+    {"long", {.kind = FIELD_INT64}},
+    {"double", {.kind = FIELD_FLOAT64}},
+    {"decimal", {.kind = FIELD_VARIABLE_DECIMAL}},
+    {"string", {.kind = FIELD_TEXT}},
+    {"bytes", {.kind = FIELD_BYTES}},
+    {"json", {.kind = FIELD_JSON}},
+    {"uuid", {.kind = FIELD_UUID}},
+    {"date", {.kind = FIELD_DATE}},
+    {"time-millis", {.kind = FIELD_TIME, .digits = 3}},
+    {"time-micros", {.kind = FIELD_TIME, .digits = 6}},
+    {"time-nanos", {.kind = FIELD_TIME, .digits = 9}},
+    {"timestamp", {.kind = FIELD_INSTANT, .digits = 3}},
+    {"unix-seconds", {.kind = FIELD_INSTANT}},
+    {"timestamp-millis", {.kind = FIELD_INSTANT, .digits = 3}},
+    {"timestamp-micros", {.kind = FIELD_INSTANT, .digits = 6}},
+    {"timestamp-nanos", {.kind = FIELD_INSTANT, .digits = 9}},
+    {"local-timestamp-millis", {.kind = FIELD_TIMESTAMP, .digits = 3}},
+    {"local-timestamp-micros", {.kind = FIELD_TIMESTAMP, .digits = 6}},
+    {"local-timestamp-nanos", {.kind = FIELD_TIMESTAMP, .digits = 9}},
+    {"duration-seconds", {.kind = FIELD_DURATION}},
+    {"duration-millis", {.kind = FIELD_DURATION, .digits = 3}},
+    {"duration-micros", {.kind = FIELD_DURATION, .digits = 6}},
+    {"duration-nanos", {.kind = FIELD_DURATION, .digits = 9}},
+};
+
+const struct field_type *config_mapping_type(const char *name)
+{
+    for (size_t i = 0; i < COUNT(TYPES); i++) {
+        if (strcmp(TYPES[i].name, name) == 0) {
+            return &TYPES[i].type;
+        }
+    }
+    return NULL;
+}
+
+void config_mapping_derive(struct config *config)
+{
+    struct strlist entries = config_mapping_entries(config->table.type_list);
+    const char *address = config->database != NULL ? config->database : "";
+
+    config->table.types =
+        strlist_has(&entries, "debezium") ? TABLE_TYPES_DEBEZIUM : TABLE_TYPES_SCHEMA;
+    config->table.names_time_zone = strcasestr(address, "TimeZone") != NULL;
+    config->table.names_date_style = strcasestr(address, "DateStyle") != NULL;
+    strlist_deinit(&entries);
+}
+
+static bool check_types(const struct config *config, struct err *err)
+{
+    struct strlist entries = config_mapping_entries(config->table.type_list);
+    struct buffer names = {0};
+    bool ok = true;
+
+    for (size_t i = 0; i < COUNT(TYPES); i++) {
+        strbuf_list(&names, ", ", "%s", TYPES[i].name);
+    }
+    for (size_t i = 0; ok && i < entries.count; i++) {
+        char *entry = entries.items[i];
+        const char *type = config_mapping_cut(entry);
+
+        ok = type == NULL ? strcmp(entry, "schema") == 0 || strcmp(entry, "debezium") == 0
+                          : entry[0] != '\0' && config_mapping_type(type) != NULL;
+        if (!ok) {
+            err_set(err, ERR_SETTINGS, 0,
+                    "%s: output.table.types takes schema, debezium or FIELD:TYPE, and not "
+                    "'%s%s%s'. The types: %s",
+                    config_row_origin(config, "output.table.types"), entry, type != NULL ? ":" : "",
+                    type != NULL ? type : "", names.at);
+        }
+    }
+    buffer_deinit(&names);
+    strlist_deinit(&entries);
+    return ok;
+}
+
 static bool check_deletes(const struct config *config, struct err *err)
 {
     const struct table_settings *table = &config->table;
@@ -152,7 +236,7 @@ bool config_mapping_check(const struct config *config, struct err *err)
                        "says where these fields are",
                        config_row_origin(config, "output.table.key.fields"));
     }
-    return check_deletes(config, err) &&
+    return check_deletes(config, err) && check_types(config, err) &&
            check_entries(config, "output.table.rename", table->rename, err) &&
            check_entries(config, "output.table.exclude", table->exclude, err) &&
            check_entries(config, "output.table.include", table->include, err) &&

@@ -6,6 +6,7 @@
 #include "config/config_client.h"
 #include "config/config_expand.h"
 #include "config/config_login.h"
+#include "config/config_mapping.h"
 #include "config/config_table.h"
 #include "config/config_value.h"
 
@@ -53,6 +54,7 @@ static void renew_row(struct config *config, struct config *fresh, const struct 
     if (is_live) { /* some defaults yield where the same value, written out, doesn't */
         renew_swap((char *)config + row->offset, (char *)fresh + row->offset, row->size);
         renew_swap(given, now, sizeof(*given));
+        config_mapping_derive(config);
         if (row->type == CONFIG_TYPE_CAPS) {
             renew_swap(&config->cap_count, &fresh->cap_count, sizeof(config->cap_count));
         }

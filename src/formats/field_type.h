@@ -70,8 +70,10 @@ struct field_type {
     bool is_masked;          /* Debezium masks, hashes or truncates its values */
     bool shows_masks;        /* of a struct: its format would tell `is_masked` of a member */
     bool has_unusable_scale; /* a decimal that has kept its base kind for that reason */
-    bool is_unchecked; /* JSON Schema's number or time: the record may have any digits or text */
-    bool was_number;   /* a time that Avro has as a number, and its decoder as a text */
+    bool is_unchecked;  /* JSON Schema's number or time: the record may have any digits or text */
+    bool was_number;    /* a time that Avro has as a number, and its decoder as a text */
+    bool is_structured; /* a time that Debezium sends as an object: {"hour":13,"minute":45,…} */
+    bool is_unknown;    /* a logical type of Debezium's that this release doesn't know */
     const char *extension_type; /* the type of PostGIS or pgvector that it stands for; static */
     char *labels;               /* of Debezium's Enum, with commas between; else NULL */
     /* Of a whole record: it is Debezium's change event as Protobuf. There a time is a plain

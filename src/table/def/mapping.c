@@ -5,6 +5,7 @@
 #include "base/strbuf.h"
 #include "config/config_mapping.h"
 #include "config/config_match.h"
+#include "formats/field_type.h"
 
 #include <ctype.h>
 #include <string.h>
@@ -13,7 +14,8 @@
 bool mapping_is_set(const struct table_settings *settings)
 {
     return settings->names != TABLE_NAMES_EXACT || settings->rename != NULL ||
-           settings->exclude != NULL || settings->include != NULL || settings->key_fields != NULL;
+           settings->exclude != NULL || settings->include != NULL || settings->key_fields != NULL ||
+           (settings->type_list != NULL && strchr(settings->type_list, ':') != NULL);
 }
 
 /* ---- names ---- */
@@ -291,4 +293,28 @@ struct strlist mapping_key_fields(const struct mapping_scope *scope)
     strlist_deinit(&entries);
     strlist_deinit(own.count > 0 ? &common : &own);
     return own.count > 0 ? own : common;
+}
+
+void mapping_types(const struct mapping_scope *scope, struct field_type *types_out)
+{
+    const struct mapping_scope own = {.config = scope->config, .topic = scope->topic};
+
+    /* field_type_member finds the first member, so entries with a table come first. */
+    for (int with_table = 1; with_table >= 0; with_table--) {
+        struct strlist entries = config_mapping_entries(scope->config->table.type_list);
+
+        for (size_t i = entries.count; i-- > 0;) {
+            char *entry = entries.items[i];
+            const char *name = config_mapping_cut(entry);
+            const char *field = with_table ? entry_own_field(&own, entry, strncmp) : entry;
+
+            if (name != NULL && field != NULL) {
+                struct field_type *member = field_type_add(types_out, NULL);
+
+                *member = *config_mapping_type(name);
+                member->name = mapping_column(&own, field);
+            }
+        }
+        strlist_deinit(&entries);
+    }
 }

@@ -20,7 +20,7 @@ struct mapping_scope {
     const char *root; /* as table_def.root_name, if the topic's table is a partition; else NULL */
 };
 
-/* False: each field has the column of its own name. */
+/* False: each field has the column of its own name, and no entry gives it a type. */
 bool mapping_is_set(const struct table_settings *settings);
 
 /* True: output.table is one table for all topics. */
@@ -44,6 +44,10 @@ bool mapping_excludes(const struct mapping_scope *scope, const char *field);
 
 /* The fields that output.table.key.fields names for the topic; there may be none. */
 struct strlist mapping_key_fields(const struct mapping_scope *scope);
+
+/* Adds a member to the zero `types_out` for each entry FIELD:TYPE of output.table.types. It has the
+ * name of the field's column. Of two entries for one field, the later one wins. */
+void mapping_types(const struct mapping_scope *scope, struct field_type *types_out);
 
 /* ---- `list` is one of the four in config->table, and may be NULL ---- */
 

@@ -26,6 +26,7 @@ struct field_map *field_map_new(const struct config *config, const struct dialec
                               .may_exclude =
                                   config->table.exclude != NULL || config->table.include != NULL};
     map->key_fields = mapping_key_fields(&map->scope);
+    mapping_types(&map->scope, &map->types);
     return map;
 }
 
@@ -59,6 +60,7 @@ void field_map_free(struct field_map *map)
     if (map != NULL) {
         field_map_reset(map);
         strlist_deinit(&map->key_fields);
+        field_type_deinit(&map->types);
         free(map);
     }
 }

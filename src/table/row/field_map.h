@@ -34,6 +34,7 @@ struct field_map {
     struct mapping_scope scope;
     struct strlist key_fields;   /* of output.table.key.fields */
     const struct table_key *key; /* the table's key of these fields; NULL = it has none */
+    struct field_type types;     /* as mapping_types gives them */
     bool may_exclude;            /* `exclude` or `include` is set */
     bool has_records;            /* with fields, since the start */
 
@@ -109,6 +110,12 @@ static inline bool field_map_excludes(struct field_map *map, const char *name)
 static inline bool field_map_spares(const struct table_def *def, size_t index)
 {
     return def->map != NULL && def->map->is_spared[index];
+}
+
+/* The types that output.table.types gives to columns; NULL = it gives none. */
+static inline const struct field_type *field_map_types(const struct field_map *map)
+{
+    return map == NULL || map->types.count == 0 ? NULL : &map->types;
 }
 
 /* The key that output.table.key.fields names; NULL = it names none. */
