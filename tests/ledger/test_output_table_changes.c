@@ -133,12 +133,15 @@ static void change_records_become_rows(void **state)
         {"1", "{\"payload\":{\"name\":\"tea\"},\"name\":\"other\"}", "1 'other'"},
         {"1", "{\"after\":{\"name\":\"tea\"},\"op\":\"c\",\"name\":\"other\"}", "1 'other'"},
     };
+    const struct table_job job = {.own =
+                                      "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT) STRICT",
+                                  .settings.exclude = "payload, after, op"};
 
     (void)state;
     for (size_t i = 0; i < COUNT(CASES); i++) {
         const struct sql_input input = IN(ORDERS_0, CASES[i].key, CASES[i].value);
 
-        assert_fills("CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT) STRICT", &input, 1, "");
+        assert_string_equal(run_table_job(ledger, &job, &input, 1), "");
         assert_rows("SELECT format('%d %s', id, quote(name)) AS row FROM t", CASES[i].row);
         tell(&place, "DELETE FROM t");
     }

@@ -47,7 +47,8 @@ static void a_table_of_0_2_keeps_sqlites_texts_of_numbers(void **state)
 static void a_table_of_0_2_takes_an_event_for_a_row(void **state)
 {
     (void)state;
-    PLAY("(id TEXT PRIMARY KEY, op TEXT)", OLDER, GONE, .rows = "'1'|'d'");
+    PLAY("(id TEXT PRIMARY KEY, op TEXT)", OLDER, GONE, .settings.exclude = "before",
+         .rows = "'1'|'d'");
     PLAY("(kafka_key TEXT PRIMARY KEY, kafka_value TEXT)", OLDER, GONE,
          .rows = "'1'|'" DELETE("{'id':1}") "'");
     PLAY("(id TEXT PRIMARY KEY, op TEXT)", OLD, .before = "INSERT INTO t VALUES (1, 'c')", GONE,
@@ -61,7 +62,8 @@ static void what_only_looks_like_an_envelope_is_a_row_with_every_ledger(void **s
 
     (void)state;
     for (size_t i = 0; i < sizeof(SCHEMAS) / sizeof(SCHEMAS[0]); i++) {
-        PLAY("(op TEXT NOT NULL)", .schema = SCHEMAS[i], GONE, .rows = "'d'");
+        PLAY("(op TEXT NOT NULL, before)", .schema = SCHEMAS[i], GONE, .query = "SELECT op FROM t",
+             .rows = "'d'");
         PLAY("(schema TEXT, payload TEXT)", .schema = SCHEMAS[i],
              .records = {"- {'schema':'v1','payload':'hello'}"}, .rows = "'v1'|'hello'");
     }

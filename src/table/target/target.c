@@ -85,6 +85,7 @@ static void target_free(struct target *target)
     free(target->near_miss.field);
     strlist_deinit(&target->topics);
     strlist_deinit(&target->warnings.left_out);
+    unplaced_fields_deinit(&target->unplaced);
     table_def_free(target->def);
     ddl_deinit(&target->ddl);
     alter_deinit(&target->alter);
@@ -431,6 +432,7 @@ void target_begin_run(struct target *target)
     free(target->near_miss.field);
     target->near_miss.field = NULL;
     target->run_records = 0;
+    unplaced_fields_deinit(&target->unplaced);
     ddl_deinit(&target->ddl);
     target->warnings.new_tombstones = 0;
     target->warnings.last_record = 0;

@@ -15,7 +15,16 @@
 #include "table/row/row.h"
 #include "table/target/drift.h"
 
-/* State for the warnings about columns without a field, and fields without a column. */
+/* The fields without a column that a run has found, and the settings' entries for them. */
+struct unplaced_fields {
+    const char *topic; /* of the first one that isn't null; NULL = the run may go on */
+    struct strlist names, excludes, renames;
+    struct ddl ddl;
+    bool has_impossible; /* one can't have a column of its name */
+    bool has_twin;       /* one differs only in case from a field that has a column */
+};
+
+/* State for what the log says about a table. */
 struct target_warnings {
     int64_t records;         /* with fields, so far */
     struct strlist left_out; /* fields without a column that the log has named */
@@ -23,6 +32,7 @@ struct target_warnings {
     bool has_batch;          /* a batch with fields has ended since the start */
     bool is_created;         /* by this process */
     bool is_key_judged;
+    bool is_sharing_told, is_headers_told;
     bool is_empty_told;     /* of columns without a field, under this definition */
     bool has_events;        /* change events were seen: tombstones only repeat deletes */
     int64_t tombstones;     /* skipped since the start */
@@ -51,6 +61,7 @@ struct target {
     struct alter alter; /* the columns that are too narrow */
     size_t run_records; /* that this run has read for it so far */
     struct change_schemas schemas;
+    struct unplaced_fields unplaced;
     struct target_warnings warnings;
     struct {
         char *field; /* NULL = this run has found none (near_miss.h) */
@@ -85,6 +96,7 @@ struct targets {
 
     /* For targets_warn_of_entries. */
     size_t read_topics;
+    bool is_match_judged;
     int64_t entries_due_ms; /* no entry waits beyond it; 0 = none waits */
     struct strlist judged_entries;
 };
@@ -141,20 +153,32 @@ char *target_name_in_database(const char *schema, const char *table);
 /* ---- target_form.c ---- */
 
 /* Looks for change events of a form that the job doesn't read, such as MongoDB's or Canal's. False:
- * the record is a bad one, and row->fault says why. Otherwise it may warn, once for the table. */
+ * the record or its table is refused, and row->fault says why. */
 bool target_takes_form(struct target *target, const struct table_settings *settings,
                        const struct change *change, struct row *row);
 
 /* False: the names of its fields show that the value is no such event. */
 bool target_may_be_envelope(struct yyjson_val *value);
 
+/* ---- target_fields.c ---- */
+
+/* After row_make has succeeded: notes the row's fields that have no column. False: the record or
+ * its table is refused at once, and row->fault says why. */
+bool target_fields_note(const struct targets *targets, struct target *target, struct change *change,
+                        struct row *row);
+
+/* After a run's last record. ERR_DECISION, about one topic: a value would be lost. */
+MUST_CHECK bool targets_check_fields(const struct targets *targets, struct err *err);
+
+void unplaced_fields_deinit(struct unplaced_fields *fields);
+
 /* ---- target_warnings.c ---- */
 
-/* Notes that the record at `index` has become `row`. Logs new fields that have no column. */
+/* Notes that the record at `index` has become `row`. */
 void target_warnings_row(struct target *target, const struct table_settings *settings,
                          const struct change *change, const struct row *row, size_t index);
 
-/* After a run that has succeeded: warns of skipped tombstones, and of columns that stay empty. */
+/* After a run that has succeeded: tells of skipped tombstones, and of columns that stay empty. */
 void target_warnings_end(struct target *target, const struct batch *batch,
                          const struct records *records);
 

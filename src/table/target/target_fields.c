@@ -1,0 +1,346 @@
+/* Each field has a column, or the settings name it as left out.
+ *
+ *     each row ─► target_fields_note      after the last one ─► targets_check_fields
+ *
+ * The refusal waits for the end of the run. So one line of settings covers all fields of the batch,
+ * and a table that is narrow on purpose stops only once. */
+#include "table/target/target.h"
+
+#include "base/strbuf.h"
+#include "base/text.h"
+#include "table/def/soft_delete.h"
+#include "table/def/table_form.h"
+#include "table/target/near_miss.h"
+
+#include <yyjson.h>
+
+enum {
+    FIELDS_MAX = 200, /* of a table in one run: beyond that, the names are probably data */
+    NAME_BYTES_MAX = 300,
+    SHOWN_BYTES_MAX = 300, /* of the names that a message begins with */
+    STATEMENT_BYTES_MAX = 600,
+    LINE_BYTES_MAX = 1600, /* further entries are left to the next refusal */
+};
+
+void unplaced_fields_deinit(struct unplaced_fields *fields)
+{
+    strlist_deinit(&fields->names);
+    strlist_deinit(&fields->excludes);
+    strlist_deinit(&fields->renames);
+    ddl_deinit(&fields->ddl);
+    *fields = (struct unplaced_fields){0};
+}
+
+/* ---- a row ---- */
+
+/* True: a column of that name gets this member of the envelope, as in row_builder_fill_field. */
+static bool table_takes_member(const struct table_def *def, const struct table_settings *settings,
+                               struct change *change, const char *name)
+{
+    return settings->key != TABLE_KEY_KEY && settings->key != TABLE_KEY_VALUE &&
+           table_def_column(def, name, strlen(name), 0) != NULL &&
+           yyjson_obj_get(change->row.json, name) == NULL &&
+           change_envelope_member(change, name) != NULL;
+}
+
+/* TABLE.FIELD; the caller frees it. */
+static char *entry_of_field(const struct targets *targets, const struct change *change,
+                            const char *field)
+{
+    char *table = mapping_topic_table(targets->config, change->topic);
+    char *entry = mem_print("%s.%s", table, field);
+
+    free(table);
+    return entry;
+}
+
+/* False: no entry of a list can name this field. */
+static bool name_fits_entry(yyjson_val *name)
+{
+    const char *text = change_json_name(name);
+    const size_t size = yyjson_get_len(name);
+    const char *begin = text;
+    const char *end = text + size;
+
+    text_trim(&begin, &end);
+    for (size_t i = 0; i < size; i++) {
+        if ((unsigned char)text[i] < ' ' || text[i] == ',') {
+            return false;
+        }
+    }
+    return size > 0 && size <= NAME_BYTES_MAX && (size_t)(end - begin) == size &&
+           text_valid(text, size) == size && strstr(text, "${") == NULL;
+}
+
+/* A column that has nearly the field's name, and no field of its own; NULL = there is none. */
+static const struct column *column_meant_for(const struct table_def *def, const char *field)
+{
+    for (size_t i = 0; i < def->count; i++) {
+        const struct column *column = &def->columns[i];
+
+        if (!column->has_field && column->source == FROM_FIELD && !field_map_spares(def, i) &&
+            column->generation != GENERATED_STORED &&
+            near_miss_names(column->name, field_map_column_name(def->map, field))) {
+            return column;
+        }
+    }
+    return NULL;
+}
+
+/* True: the table loses nothing without a column for this field. */
+static bool field_needs_no_column(const struct table_def *def,
+                                  const struct table_settings *settings,
+                                  const struct change *change, yyjson_val *name)
+{
+    const char *field = change_json_name(name);
+
+    if (strncmp(field, "__", 2) == 0) { /* Debezium's transforms add these */
+        return strcmp(field, CHANGE_DELETED_FIELD) != 0 || !soft_delete_is_ordinary_field(settings);
+    }
+    return def->parts[FROM_KEY] != NULL &&
+           yyjson_equals(yyjson_obj_iter_get_val(name), yyjson_obj_get(change->key.json, field));
+}
+
+static void target_note_field(const struct targets *targets, struct target *target,
+                              const struct change *change, yyjson_val *name)
+{
+    struct unplaced_fields *fields = &target->unplaced;
+    const char *field = change_json_name(name);
+    const struct column *meant = column_meant_for(target->def, field);
+    const char *column = field_map_column_name(target->def->map, field);
+    const struct column *alike = table_def_column_alike(target->def, column);
+    const bool has_twin = alike != NULL && strcmp(alike->name, column) != 0;
+    char *entry = entry_of_field(targets, change, field);
+
+    strlist_add(&fields->names, mem_text(field));
+    if (meant != NULL) {
+        strlist_add(&fields->renames, mem_print("%s:%s", entry, meant->name));
+    } else if (has_twin && target->def->dialect->ignores_case) {
+        /* Without an entry of its own, the other field would count as misspelt. */
+        char *twin = entry_of_field(targets, change, alike->name);
+
+        strlist_add_once(&fields->renames, mem_print("%s:%s", twin, alike->name));
+        strlist_add(&fields->renames,
+                    mem_print("%s:%s_%zu", entry, field, fields->names.count + 1));
+        free(twin);
+    } else {
+        strlist_add(&fields->excludes, mem_text(entry));
+        fields->has_impossible |= !field_map_may_add(target->def, name);
+        fields->has_twin |= has_twin;
+    }
+    free(entry);
+}
+
+/* The name of the column's field, in the record's key or row; else the column's own name. */
+static const char *field_of_column(const struct table_def *def, const struct change *change,
+                                   const struct column *column)
+{
+    yyjson_val *const parts[] = {change->key.json, change->row.json};
+
+    for (size_t i = 0; i < 2; i++) {
+        yyjson_obj_iter names = yyjson_obj_iter_with(parts[i]);
+
+        for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+            if (table_def_field_column(def, change_json_name(name), yyjson_get_len(name), 0) ==
+                column) {
+                return change_json_name(name);
+            }
+        }
+    }
+    return column->name;
+}
+
+/* With output.table.include, a table whose fields were forgotten would get only its key. */
+static bool target_check_included(const struct targets *targets, const struct table_def *def,
+                                  const struct change *change, struct row *row)
+{
+    for (size_t i = 0; i < def->count; i++) {
+        if (def->columns[i].source == FROM_FIELD && !field_map_spares(def, i)) {
+            char *entry =
+                entry_of_field(targets, change, field_of_column(def, change, &def->columns[i]));
+
+            row_refuse_table(row,
+                             "output.table.include names no column of %s, so that table would get "
+                             "only its key. Add its fields as TABLE.FIELD. If the key is enough, "
+                             "set: output.table.include = %s, %s",
+                             def->name, targets->config->table.include, entry);
+            free(entry);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The value has only `schema` and `payload`, and its `schema` is a name such as "orders.v1". */
+static bool target_check_schema_field(const struct targets *targets, const struct table_def *def,
+                                      struct change *change, struct row *row)
+{
+    const struct table_settings *settings = &targets->config->table;
+    const char *old = settings->exclude != NULL ? settings->exclude : "";
+    char *entry;
+
+    if (table_takes_member(def, settings, change, "schema") ||
+        field_map_excludes(def->map, "schema")) {
+        return true;
+    }
+    entry = entry_of_field(targets, change, "schema");
+    row_refuse_table(row,
+                     "%s has no column for the field schema: of a value with only schema and "
+                     "payload, the payload is the row. To keep the whole value, add a column "
+                     "kafka_value. To leave the field out, set: output.table.exclude = %s%s%s",
+                     def->name, old, old[0] != '\0' ? ", " : "", entry);
+    free(entry);
+    return false;
+}
+
+bool target_fields_note(const struct targets *targets, struct target *target, struct change *change,
+                        struct row *row)
+{
+    const struct table_settings *settings = &targets->config->table;
+    const struct table_def *def = target->def;
+    const bool may_create = settings->create_columns && !(def->form & FORM_KEEPS_ENVELOPE);
+    struct unplaced_fields *fields = &target->unplaced;
+
+    if (row->op == ROW_SKIP || change->row.json == NULL || table_def_keeps_value(def)) {
+        return true;
+    }
+    if ((field_map_includes_nothing(def->map) &&
+         !target_check_included(targets, def, change, row)) ||
+        (change->has_false_schema && !target_check_schema_field(targets, def, change, row))) {
+        return false;
+    }
+    if (row->extra_count == 0 || table_takes_member(def, settings, change, "after") ||
+        table_takes_member(def, settings, change, "payload")) {
+        return true;
+    }
+    for (size_t i = 0; i < row->extra_count; i++) {
+        yyjson_val *name = row->extras[i];
+        const bool is_null = yyjson_is_null(yyjson_obj_iter_get_val(name));
+
+        if (field_needs_no_column(def, settings, change, name) ||
+            (may_create && field_map_may_add(def, name)) || (is_null && !name_fits_entry(name))) {
+            continue;
+        }
+        if (!name_fits_entry(name)) {
+            row_refuse(row, "value",
+                       "a field has no column, and a name that no setting can have. A column "
+                       "kafka_value keeps all fields");
+            return false;
+        }
+        /* A null loses nothing. But the line names its field, since a value may follow. */
+        if (!is_null && fields->topic == NULL) {
+            fields->topic = change->topic;
+        }
+        if (fields->names.count < FIELDS_MAX &&
+            !strlist_has(&fields->names, change_json_name(name))) {
+            target_note_field(targets, target, change, name);
+        }
+        if (fields->topic != NULL) {
+            (void)ddl_add_field(&fields->ddl, def, change, name);
+        }
+    }
+    return true;
+}
+
+/* ---- the refusal ---- */
+
+/* Adds "output.table.NAME = ...", with the entries that the setting has and those that the batch
+ * needs. The entries of `first` come before those of other tables, so they always find room. */
+static void advice_add_line(struct buffer *advice, const struct targets *targets,
+                            const struct target *first, bool is_rename)
+{
+    const struct table_settings *settings = &targets->config->table;
+    const char *name = is_rename ? "rename" : "exclude";
+    const char *old = is_rename ? settings->rename : settings->exclude;
+    const bool is_long = old != NULL && strlen(old) > LINE_BYTES_MAX / 2;
+    struct buffer line = {0};
+
+    strbuf_add(&line, "%s", old == NULL || is_long ? "" : old);
+    for (size_t t = first->index; t < targets->count; t++) {
+        const struct unplaced_fields *fields = &targets->items[t]->unplaced;
+        const struct strlist *entries = is_rename ? &fields->renames : &fields->excludes;
+
+        for (size_t i = 0; fields->topic != NULL && i < entries->count; i++) {
+            if (line.size < LINE_BYTES_MAX) {
+                strbuf_list(&line, ", ", "%s", entries->items[i]);
+            }
+        }
+    }
+    if (is_long) {
+        strbuf_add(advice, "add to output.table.%s: %s", name, strbuf_text(&line));
+    } else {
+        strbuf_add(advice, "set: output.table.%s = %s", name, strbuf_text(&line));
+    }
+    buffer_deinit(&line);
+}
+
+static void advice_add_columns(struct buffer *advice, const struct target *target)
+{
+    const struct table_def *def = target->def;
+    const struct unplaced_fields *fields = &target->unplaced;
+    char *statement = NULL;
+
+    if (fields->has_impossible) {
+        strbuf_add(advice,
+                   "Not each of them can have a column of its name: it is taken, or the "
+                   "table is full. output.table.rename gives a field another name. %s",
+                   def->dialect->column_rules);
+        return;
+    }
+    strbuf_add(advice, "To keep them, %s",
+               def->form & FORM_KEEPS_ENVELOPE ? "" : "set output.create.columns = true, or ");
+    if (ddl_has_columns(&fields->ddl)) {
+        statement = ddl_statement(&fields->ddl, def, def->name, def->dialect);
+    }
+    if (statement == NULL || strlen(statement) > STATEMENT_BYTES_MAX) {
+        strbuf_add(advice, "add their columns");
+    } else {
+        strbuf_add(advice, "%srun: %s", def->dialect->is_ledger ? "stop the job and " : "",
+                   statement);
+    }
+    free(statement);
+}
+
+static bool target_refuse_fields(const struct targets *targets, const struct target *target,
+                                 struct err *err)
+{
+    const struct table_def *def = target->def;
+    const struct unplaced_fields *fields = &target->unplaced;
+    struct buffer names = {0};
+    struct buffer advice = {0};
+    size_t shown = 0;
+
+    while (shown < fields->names.count && names.size < SHOWN_BYTES_MAX) {
+        strbuf_list(&names, ", ", "%s", fields->names.items[shown++]);
+    }
+    if (fields->renames.count > 0) {
+        strbuf_add(&advice,
+                   "It has columns of nearly these names. If output.table.names doesn't help, ");
+        advice_add_line(&advice, targets, target, true);
+    } else {
+        advice_add_columns(&advice, target);
+        /* field_map.c refuses an exclusion beside these columns. */
+        if (!fields->has_twin && table_def_column(def, "before", strlen("before"), 0) == NULL &&
+            table_def_column(def, "after", strlen("after"), 0) == NULL) {
+            strbuf_add(&advice, "%s To leave them out, ",
+                       advice.at[advice.size - 1] == ';' ? "" : ".");
+            advice_add_line(&advice, targets, target, false);
+        }
+    }
+    err_set(err, ERR_DECISION, 0, "%s has no column for these fields: %s%s. %s", def->name,
+            strbuf_text(&names), shown < fields->names.count ? ", and more" : "",
+            strbuf_text(&advice));
+    buffer_deinit(&names);
+    buffer_deinit(&advice);
+    return err_about(err, fields->topic);
+}
+
+bool targets_check_fields(const struct targets *targets, struct err *err)
+{
+    for (size_t i = 0; i < targets->count; i++) {
+        if (targets->items[i]->unplaced.topic != NULL) {
+            return target_refuse_fields(targets, targets->items[i], err);
+        }
+    }
+    return true;
+}
