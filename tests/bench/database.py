@@ -64,6 +64,7 @@ class Bench:
         service = Service(self.folder / table, {
             "job.name": table, "bootstrap.servers": self.topics.bootstrap, "input.topics": "orders",
             "output.database": self.database.address, "output.table": table, "batch.interval.ms": 0,
+            "output.table.exclude": "currency, customer" + ("" if kind.endswith("upsert") else ", id"),
             "batch.max.records": BATCH, "output.create.topics": "true", "error.topic": f"{table}-error",
             "on.bad.record": "set-aside" if kind == "bad" else "stop", **(SHARED if kind.startswith("shared-") else {})})
         deadline, before = time.monotonic() + 600, self.cpu_s()

@@ -178,10 +178,6 @@ static void a_new_column_repeats_no_warning(void **state)
     PLAY("(id INT PRIMARY KEY, a DEFAULT 1)", COLUMNS,
          .records = {"1 {'id':9,'a':null}", "2 {'id':9,'a':null,'b':'x'}"},
          .rows = "1|1|NULL; 2|1|'x'", .warnings = {"default of the column a", "The key counts"});
-    PLAY("(a, other)", COLUMNS,
-         .records = {"- " TYPED(FIELD("a", "int32"), "{'a':1}"),
-                     "- " TYPED(FIELD("b", "int32"), "{'b':2}")},
-         .rows = "NULL|NULL|2; 1|NULL|NULL", .warnings = {"these names: other."});
 }
 
 static void a_table_of_the_users_text_gets_columns_and_goes_on_after_a_restart(void **state)
@@ -193,22 +189,6 @@ static void a_table_of_the_users_text_gets_columns_and_goes_on_after_a_restart(v
     assert_string_equal(run_table_job(ledger, &job, &input, 1), "");
     assert_string_equal(run_table_job(ledger, &job, &input, 1), "");
     assert_int_equal(ask_integer(&place, "SELECT sum(b) FROM own"), 4);
-}
-
-static void without_the_setting_a_later_field_gives_one_warning_with_its_statement(void **state)
-{
-    (void)state;
-    PLAY("(a)", .is_one_by_one = true,
-         .records = {"- {'a':1,'first':1}", "- {'a':2,'late':'x'}", "- {'a':3}",
-                     "- {'a':4,'late':'y'}"},
-         .rows = "1; 2; 3; 4", .warnings = {"or: ALTER TABLE t ADD COLUMN 'late' TEXT\n"});
-}
-
-static void an_empty_column_is_named_once_however_small_the_batches_are(void **state)
-{
-    (void)state;
-    PLAY("(a, shop_id)", .records = {"- {'a':1,'shopId':1}", "- {'a':2,'shopId':2}"},
-         .rows = "1|NULL; 2|NULL", .warnings = {"no record has fields of these names: shop_id"});
 }
 
 int main(void)
@@ -227,8 +207,6 @@ int main(void)
         cmocka_unit_test(a_new_field_becomes_a_column_and_no_column_changes),
         cmocka_unit_test(a_new_column_repeats_no_warning),
         cmocka_unit_test(a_table_of_the_users_text_gets_columns_and_goes_on_after_a_restart),
-        cmocka_unit_test(without_the_setting_a_later_field_gives_one_warning_with_its_statement),
-        cmocka_unit_test(an_empty_column_is_named_once_however_small_the_batches_are),
     };
 
     return cmocka_run_group_tests(tests, started_setup, started_teardown);

@@ -10,6 +10,7 @@ import dataclasses
 import json
 import pathlib
 import sqlite3
+import re
 import subprocess
 import uuid
 
@@ -156,6 +157,14 @@ class TableJob:
 
     def until_end(self):
         assert self.service.run("--until-end") == 0, self.service.log_tail()
+
+    def upgrade(self):
+        """The tables are narrow on purpose. So today's program finishes the open batch, and asks for one line."""
+        if self.service.run("--until-end") == 77:
+            line = re.search(r"To leave them out, set: output.table.exclude = (.*)", self.service.log())
+            assert line, self.service.log_tail()
+            self.service.settings["output.table.exclude"] = line[1]
+        self.until_end()
 
     def dead_letters(self):
         def committed():

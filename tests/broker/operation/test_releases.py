@@ -74,7 +74,7 @@ def test_tables_become_what_the_release_would_have_made_of_them(left_by, postgre
     job, whole = left_table_job(name, left.folder / "jobs", left.at["here"], postgres)
     if job.case.loses_ledger:
         lose_ledger(job.service)
-    job.until_end()
+    job.upgrade()
     assert job.whole() == whole, job.service.log_tail()
     job.service.close_ledger()
     answer = recover("verify", job.service.ledger)
