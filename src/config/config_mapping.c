@@ -3,6 +3,7 @@
 #include "base/count.h"
 #include "base/mem.h"
 #include "base/strbuf.h"
+#include "base/strbuf.h"
 #include "base/text.h"
 #include "config/config_match.h"
 #include "config/config_table.h"
@@ -56,6 +57,24 @@ const char *config_mapping_cut(char *entry)
     return colon + 1 + strspn(colon + 1, " \t");
 }
 
+/* Why the entry would match nothing; NULL = it is a name, or a path that exclusion.h follows. */
+static const char *entry_fault(const char *entry, bool may_be_path)
+{
+    char *plain = may_be_path ? strbuf_replace(mem_text(entry), "[*]", "") : mem_text(entry);
+    const bool is_path = strstr(plain, "$.") != NULL || strncmp(plain, "$[", 2) == 0;
+    const bool is_odd =
+        strpbrk(plain, "*\\") != NULL ||
+        (is_path && (!may_be_path || strpbrk(plain, "[]\"") != NULL ||
+                     strstr(plain, "..") != NULL || strrchr(plain, '.')[1] == '\0'));
+
+    free(plain);
+    if (!is_odd) {
+        return NULL;
+    }
+    return may_be_path ? "takes FIELD, TABLE.FIELD or a path like $.items[*].card, and no patterns"
+                       : "takes FIELD or TABLE.FIELD, and no patterns or paths";
+}
+
 static bool check_entries(const struct config *config, const char *name, const char *list,
                           struct err *err)
 {
@@ -72,10 +91,10 @@ static bool check_entries(const struct config *config, const char *name, const c
             why = "needs output.table";
         } else if (column == NULL || column[0] == '\0' || entry[0] == '\0') {
             why = is_rename ? "must have FIELD:COLUMN, with commas between" : "has an empty entry";
-        } else if (strpbrk(entry, "*\\") != NULL) { /* as a name, it would exclude nothing */
-            why = "takes FIELD or TABLE.FIELD, and no patterns";
         } else if (strlist_has(&earlier, entry)) {
             why = "names a field twice";
+        } else {
+            why = entry_fault(entry, list == config->table.exclude);
         }
     }
     strlist_deinit(&entries);

@@ -29,14 +29,14 @@ void records_deinit(struct records *records)
     *records = (struct records){0};
 }
 
-static struct bytes copy(struct records *records, const struct bytes *bytes)
+struct bytes records_copy(struct records *records, struct bytes bytes)
 {
-    if (bytes->size < 0) {
+    if (bytes.size < 0) {
         return (struct bytes){.size = -1};
     }
     return (struct bytes){
-        .at = arena_copy(&records->bytes, bytes->at, (size_t)bytes->size),
-        .size = bytes->size,
+        .at = arena_copy(&records->bytes, bytes.at, (size_t)bytes.size),
+        .size = bytes.size,
     };
 }
 
@@ -56,9 +56,9 @@ void records_add(struct records *records, const struct input_record *record)
     records->is_unsorted |=
         records->count > 0 && records->items[records->count - 1].range > record->range;
     records->items[records->count++] = (struct input_record){
-        .key = copy(records, &record->key),
-        .value = copy(records, &record->value),
-        .headers = copy(records, &record->headers),
+        .key = records_copy(records, record->key),
+        .value = records_copy(records, record->value),
+        .headers = records_copy(records, record->headers),
         .offset = record->offset,
         .timestamp_ms = record->timestamp_ms,
         .range = record->range,
@@ -114,7 +114,7 @@ void records_add_short(struct records *records, const struct input_record *recor
             return;
         }
         records->schemas = mem_grow(records->schemas, records->schema_count + 1, sizeof(begin));
-        records->schemas[records->schema_count++] = copy(records, &begin);
+        records->schemas[records->schema_count++] = records_copy(records, begin);
         *schema = (uint32_t)records->schema_count;
     }
     rest.value.at += begin.size;
@@ -142,7 +142,7 @@ const struct input_record *records_make_whole(struct records *records, size_t in
     if (record->schema != 0) {
         struct bytes whole = records_whole_value(records, record);
 
-        record->value = copy(records, &whole);
+        record->value = records_copy(records, whole);
         record->schema = 0;
         free((void *)(uintptr_t)whole.at);
     }
@@ -182,8 +182,9 @@ void records_translate(struct records *records, size_t index, struct translated 
         raw->fault = arena_copy(&records->bytes, fault, strlen(fault));
         records->faults++;
     }
-    record->key = is_end(&key.text, &raw->key) ? key.text : copy(records, &key.text);
-    record->value = is_end(&value.text, &raw->value) ? value.text : copy(records, &value.text);
+    record->key = is_end(&key.text, &raw->key) ? key.text : records_copy(records, key.text);
+    record->value =
+        is_end(&value.text, &raw->value) ? value.text : records_copy(records, value.text);
 }
 
 struct raw_bytes records_raw(const struct records *records, const struct input_record *record)

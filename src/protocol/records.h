@@ -121,6 +121,9 @@ void records_deinit(struct records *records);
 /* Room for so many: they needn't be moved as they come. */
 void records_reserve(struct records *records, size_t count);
 
+/* A copy that lasts as long as the records. */
+struct bytes records_copy(struct records *records, struct bytes bytes);
+
 /* Adds a record behind those of its range, and copies its bytes. */
 void records_add(struct records *records, const struct input_record *record);
 

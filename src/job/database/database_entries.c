@@ -17,12 +17,11 @@
 
 /* ---- entries are added ---- */
 
-static struct aside_entry entry_of_record(const struct batch_run *run,
+static struct aside_entry entry_of_record(const struct job *job, const struct batch_run *run,
                                           const struct batch_aside *aside)
 {
     return (struct aside_entry){
-        .record =
-            stage_ledger_record(run->batch, run->records, &run->records->items[aside->record]),
+        .record = stage_kept_record(job, run->batch, run->records, aside->record),
         .has_record = true,
         .reason = aside->reason,
         .refused_row.size = -1,
@@ -70,7 +69,7 @@ bool database_entries_put(struct database *database, struct database_refused *re
         return ok;
     }
     for (size_t i = 0; ok && i < run->aside_count; i++) {
-        const struct aside_entry entry = entry_of_record(run, &run->asides[i]);
+        const struct aside_entry entry = entry_of_record(database->job, run, &run->asides[i]);
 
         ok = postgres_aside_send(postgres, job, state, &entry, err);
     }

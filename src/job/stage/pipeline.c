@@ -12,6 +12,7 @@
 #include "job/stage/table_check.h"
 #include "protocol/packed_headers.h"
 #include "protocol/provenance.h"
+#include "table/row/exclusion.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -62,6 +63,31 @@ static bool runs_over_batches(const char *text)
     return false;
 }
 
+/* Settings read a secret with ${file:…}, but SQL doesn't. A hash would get that text as its secret,
+ * which anybody can guess. */
+static bool pipeline_check_secrets(const struct user_sql_text *source, struct err *err)
+{
+    const char *at = source->text;
+    const char *reference = NULL;
+    bool hashes = false;
+
+    for (struct sql_piece token; token = sql_token(&at), token.at < token.end;) {
+        const size_t size = (size_t)(token.end - token.at);
+
+        hashes |= sql_is(token, "sha256");
+        if (memmem(token.at, size, "${file:", 7) != NULL ||
+            memmem(token.at, size, "${env:", 6) != NULL) {
+            reference = token.at;
+        }
+    }
+    return !hashes || reference == NULL ||
+           err_set(err, ERR_SETTINGS, 0,
+                   "%s:%d: SQL doesn't fill in ${file:…} or ${env:…}, so sha256() would get that "
+                   "text as its secret. Write the secret itself there, and protect the file. If "
+                   "the text is meant, write '$' || '{…'",
+                   source->file, sql_line_of(source->text, reference));
+}
+
 char *pipeline_text(const struct config *config, struct user_sql_text *source_out, struct err *err)
 {
     char *text = config->pipeline_sql == NULL ? mem_text("") : read_file(config->pipeline_sql, err);
@@ -108,7 +134,8 @@ bool pipeline_compile(const struct config *config, const struct user_sql_text *s
     bool ok;
 
     if (config->output_table == NULL) {
-        ok = user_sql_open(ledger, source, wall_ms, &pipeline->sql, err);
+        ok = pipeline_check_secrets(source, err) &&
+             user_sql_open(ledger, source, wall_ms, &pipeline->sql, err);
     } else {
         ok = (config->database != NULL || user_sql_new(ledger, source, &pipeline->sql, err)) &&
              output_table_open(config, ledger, pipeline->sql, wall_ms, &pipeline->table, err);
@@ -229,20 +256,46 @@ struct bytes pipeline_name_input(struct bytes headers, const char *topic, int32_
     return (struct bytes){.at = block.at, .size = (int64_t)block.size};
 }
 
-/* A record that is set aside goes to its dead-letter topic as it is, with the reason. A sample's
- * record shows what the pipeline saw, also with on.bad.record = keep. */
-static void add_error_records(const struct batch_run *run)
+bool pipeline_keep_record(const struct pipeline *pipeline, const struct batch *batch,
+                          struct records *records, size_t index, struct input_record *kept_out)
+{
+    const struct input_record *record = records_make_whole(records, index);
+    const struct raw_bytes raw = records_raw(records, record);
+    const char *name = batch->definition.inputs[batch->ranges[record->range].input].topic;
+    const struct topic_target *topic =
+        pipeline->table == NULL ? NULL
+                                : targets_find_topic(output_table_targets(pipeline->table), name);
+    struct change change;
+
+    if (topic == NULL || topic->map == NULL || !topic->map->may_exclude) {
+        *kept_out = *record;
+        kept_out->key = raw.key;
+        kept_out->value = raw.value;
+        return true;
+    }
+    change_read(&change, target_schemas(topic->target), batch, records, index);
+    *kept_out = exclusion_withhold(topic->map, &change, records);
+    change_deinit(&change);
+    return false;
+}
+
+/* A record that is set aside goes to its dead-letter topic, with the reason. A sample's record
+ * shows what the pipeline saw, also with on.bad.record = keep. */
+static void add_error_records(const struct pipeline *pipeline, const struct batch_run *run)
 {
     const struct batch *batch = run->batch;
 
     for (size_t i = 0; i < run->aside_count; i++) {
-        const struct input_record *input = &run->records->items[run->asides[i].record];
+        struct input_record kept;
+        const size_t index = run->asides[i].record;
+        const bool is_same = pipeline_keep_record(pipeline, batch, run->records, index, &kept);
+        const struct input_record *input =
+            is_same && batch_run_is_sample(run) ? &run->records->items[index] : &kept;
         const struct range *range = &batch->ranges[input->range];
         const struct definition_input *from = &batch->definition.inputs[range->input];
-        const struct raw_bytes raw = records_raw(run->records, input);
         struct outbox_record record = {
-            .key = batch_run_is_sample(run) ? input->key : raw.key,
-            .value = batch_run_is_sample(run) ? input->value : raw.value,
+            .key = input->key,
+            .value = input->value,
             .headers =
                 pipeline_name_input(input->headers, from->topic, range->partition, input->offset),
             .timestamp_ms = input->timestamp_ms,
@@ -251,7 +304,7 @@ static void add_error_records(const struct batch_run *run)
             .topic =
                 outbox_topic(run->outbox, definition_error_topic(&batch->definition, range->input)),
             .partition = range->partition,
-            .same = OUTBOX_KEY | OUTBOX_VALUE,
+            .same = is_same ? OUTBOX_KEY | OUTBOX_VALUE : 0U,
             .reason = run->asides[i].reason,
         };
 
@@ -307,7 +360,7 @@ bool pipeline_run(const struct config *config, struct ledger *ledger, struct pip
         (void)records_make_whole(run->records, run->asides[i].record);
     }
     if (run->batch->definition.on_bad_record != ON_BAD_RECORD_KEEP || batch_run_is_sample(run)) {
-        add_error_records(run);
+        add_error_records(pipeline, run);
     }
     return true;
 }

@@ -66,4 +66,10 @@ MUST_CHECK bool pipeline_process(struct pipeline *pipeline, struct batch_run *ru
 struct bytes pipeline_name_input(struct bytes headers, const char *topic, int32_t partition,
                                  int64_t offset);
 
+/* The only way from a batch's record to the bytes that are stored or sent when it is set aside.
+ * They belong to `records`. True: they are as in Kafka. False: the job excludes fields, and they
+ * are as exclusion_withhold leaves them. */
+bool pipeline_keep_record(const struct pipeline *pipeline, const struct batch *batch,
+                          struct records *records, size_t index, struct input_record *kept_out);
+
 #endif

@@ -94,6 +94,15 @@ struct ledger_record stage_ledger_record(const struct batch *batch, const struct
     };
 }
 
+struct ledger_record stage_kept_record(const struct job *job, const struct batch *batch,
+                                       struct records *records, size_t index)
+{
+    struct input_record kept;
+
+    (void)pipeline_keep_record(job->pipeline, batch, records, index, &kept);
+    return stage_ledger_record(batch, records, &kept);
+}
+
 static bool store_set_aside(const struct staging *staging, struct err *err)
 {
     const struct job *job = staging->job;
@@ -103,7 +112,8 @@ static bool store_set_aside(const struct staging *staging, struct err *err)
 
     for (size_t i = 0; ok && i < run->aside_count; i++) {
         const struct input_record *input = &run->records->items[run->asides[i].record];
-        const struct ledger_record record = stage_ledger_record(run->batch, run->records, input);
+        const struct ledger_record record =
+            stage_kept_record(job, run->batch, run->records, run->asides[i].record);
         const char *topic =
             definition_error_topic(&run->batch->definition, run->batch->ranges[input->range].input);
         int32_t partition = 0;

@@ -35,6 +35,10 @@ MUST_CHECK bool stage_batch(struct job *job, stage_table_creator *create, struct
 /* For waits before a batch is staged. Nothing of it is kept yet, so any stop ends them. */
 struct patience stage_patience(struct job *job);
 
+/* One of the batch's records as it is stored when it is set aside (pipeline_keep_record). */
+struct ledger_record stage_kept_record(const struct job *job, const struct batch *batch,
+                                       struct records *records, size_t index);
+
 /* One of the batch's records as the ledger keeps it: with its own bytes, which are borrowed. Its
  * value must be whole (records_make_whole). */
 struct ledger_record stage_ledger_record(const struct batch *batch, const struct records *records,

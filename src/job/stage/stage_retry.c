@@ -13,6 +13,9 @@
  * A change event for output.table must not undo a later one, so the job first reads its partition
  * again (table/row/later_events.h). The command can't do that: a shared job goes on meanwhile.
  *
+ * A job that excludes fields has stored no whole record (table/row/exclusion.h). It reads each
+ * original from the input again, and uses the stored one only if the original is gone.
+ *
  * Rows that the database has refused come the same way, if the ledger has their records. The others
  * come first, in batches of their own: these have the rows as they were, and the pipeline doesn't
  * run. */
@@ -26,7 +29,9 @@
 #include "job/stage/batch_load.h"
 #include "job/stage/pipeline.h"
 #include "kafka/list_offsets.h"
+#include "kafka/record_headers.h"
 #include "ledger/ledger_refused.h"
+#include "table/row/exclusion.h"
 #include "table/row/later_events.h"
 
 #include <stdlib.h>
@@ -140,6 +145,115 @@ bool stage_reload_retried(struct job *job, struct batch *from, struct records *r
     return ok;
 }
 
+/* The range's partition, from the range's first record up to where the job is. `is_needed` false
+ * gives an empty span. */
+static bool retry_find_span(struct job *job, const struct batch *from, size_t index, bool is_needed,
+                            struct range_span *span_out, struct err *err)
+{
+    const struct range *range = &from->ranges[index];
+    const struct patience patience = stage_patience(job);
+    struct listed_offset start = {.topic = from->definition.inputs[range->input].topic,
+                                  .partition = range->partition};
+    const struct ledger_input *input =
+        topics_inputs_find(&job->topics, start.topic, start.partition);
+
+    *span_out = (struct range_span){.topic = start.topic, .partition = start.partition};
+    if (input == NULL || !is_needed) {
+        return true;
+    }
+    if (!list_offsets_get(job->runtime.admin[SIDE_INPUTS], OFFSET_LOG_START, &start, 1, &patience,
+                          err)) {
+        return false;
+    }
+    span_out->from = start.offset > range->from ? start.offset : range->from;
+    span_out->until = input->next_offset > span_out->from ? input->next_offset : span_out->from;
+    return true;
+}
+
+/* ---- the originals of records that were stored without their excluded fields ---- */
+
+static bool record_is_withheld(const struct input_record *record)
+{
+    struct bytes own;
+
+    return exclusion_withheld(record->headers, &own) != WITHHELD_NOTHING;
+}
+
+static struct bytes originals_copy(struct records *records, const void *at, size_t size)
+{
+    return records_copy(records, (struct bytes){.at = at, .size = at == NULL ? -1 : (int64_t)size});
+}
+
+/* A record with another time is another one: the log was cut, and written again. */
+static bool originals_take(void *arg, size_t range, const rd_kafka_message_t *message,
+                           struct err *err)
+{
+    struct loading *loading = arg;
+    struct records *records = loading->records;
+    const int64_t at = records_find(records, range, message->offset);
+    struct input_record *record = at < 0 ? NULL : &records->items[at];
+
+    (void)err;
+    if (record != NULL && record_is_withheld(record) &&
+        record->timestamp_ms == rd_kafka_message_timestamp(message, NULL)) {
+        size_t size = 0;
+        void *headers = record_headers_pack(message, &size);
+
+        record->key = originals_copy(records, message->key, message->key_len);
+        record->value = originals_copy(records, message->payload, message->len);
+        record->headers = originals_copy(records, headers, size);
+        free(headers);
+    }
+    return true;
+}
+
+static bool loading_read_originals(struct loading *loading, struct job *job, struct err *err)
+{
+    const struct batch *from = &loading->retry->from;
+    const struct patience patience = stage_patience(job);
+    struct range_span *spans = mem_array(from->range_count, sizeof(*spans));
+    struct range_reader *reader = NULL;
+    bool is_needed = false;
+    bool ok = true;
+
+    for (size_t i = 0; i < loading->records->count; i++) {
+        is_needed |= record_is_withheld(&loading->records->items[i]);
+    }
+    for (size_t i = 0; ok && is_needed && i < from->range_count; i++) {
+        const int64_t until = from->ranges[i].until;
+
+        ok = retry_find_span(job, from, i, true, &spans[i], err);
+        if (until < spans[i].until) {
+            spans[i].until = until > spans[i].from ? until : spans[i].from;
+        }
+    }
+    if (ok && is_needed) {
+        ok = range_reader_new(job->runtime.config, CLIENT_INPUT, &reader, err) &&
+             range_reader_read(reader, spans, from->range_count, originals_take, loading, &patience,
+                               err);
+    }
+    range_reader_free(reader);
+    free(spans);
+    return ok || err_wrap(err, "reading the retried records from their topics");
+}
+
+/* True: the record's original is gone, and the stored one can't take its place. It has a fault. */
+static bool record_lacks_original(struct records *records, size_t index)
+{
+    struct input_record *record = &records->items[index];
+    struct bytes own;
+
+    if (exclusion_withheld(record->headers, &own) != WITHHELD_RECORD) {
+        record->headers = own;
+        return false;
+    }
+    records_translate(records, index, (struct translated){.text = record->key},
+                      (struct translated){.text = record->value},
+                      "its topic no longer has it, and the job hasn't stored it whole, because of "
+                      "output.table.exclude or include. Produce it again");
+    return true;
+}
+
 /* ---- rows ---- */
 
 /* With the same lines, the two tables would be equal. */
@@ -243,7 +357,8 @@ static bool loading_translate(struct loading *loading, struct job *job, struct e
     for (size_t i = 0; i < records->count; i++) {
         const struct range *range = &from->ranges[records->items[i].range];
 
-        if (!serde_read(job->serde, records, i, from->definition.inputs[range->input].topic,
+        if (!record_lacks_original(records, i) &&
+            !serde_read(job->serde, records, i, from->definition.inputs[range->input].topic,
                         &patience, err)) {
             return false;
         }
@@ -265,7 +380,7 @@ static bool loading_run(struct loading *loading, struct job *job, const struct r
         return true; /* rows have a batch of their own */
     }
     return source->load_records(job, loading_take_record, loading, err) &&
-           loading_translate(loading, job, err);
+           loading_read_originals(loading, job, err) && loading_translate(loading, job, err);
 }
 
 bool stage_plan_retry(struct job *job, const struct retry_source *source, struct err *err)
@@ -384,31 +499,7 @@ static bool later_take(void *arg, size_t range, const rd_kafka_message_t *messag
            (records_size(&reading->records) < LATER_BYTES_MAX || later_flush(reading, err));
 }
 
-/* From the range's first record up to where the job is: what follows is written after the retry. */
-static bool later_find_span(const struct later_reading *reading, uint32_t index,
-                            struct range_span *span_out, struct err *err)
-{
-    const struct job *job = reading->staging->job;
-    const struct retry *retry = reading->staging->retry;
-    const struct range *range = &retry->from.ranges[index];
-    struct listed_offset start = {.topic = retry->from.definition.inputs[range->input].topic,
-                                  .partition = range->partition};
-    const struct ledger_input *input =
-        topics_inputs_find(&job->topics, start.topic, start.partition);
-
-    *span_out = (struct range_span){.topic = start.topic, .partition = start.partition};
-    if (input == NULL || !later_events_need_range(&retry->later, index)) {
-        return true;
-    }
-    if (!list_offsets_get(job->runtime.admin[SIDE_INPUTS], OFFSET_LOG_START, &start, 1,
-                          &reading->patience, err)) {
-        return false;
-    }
-    span_out->from = start.offset > range->from ? start.offset : range->from;
-    span_out->until = input->next_offset > span_out->from ? input->next_offset : span_out->from;
-    return true;
-}
-
+/* What follows the job's own offsets is written after the retry. */
 bool retry_read_later(struct staging *staging, struct err *err)
 {
     struct retry *retry = staging->retry;
@@ -419,7 +510,8 @@ bool retry_read_later(struct staging *staging, struct err *err)
 
     spans = mem_array(retry->from.range_count, sizeof(*spans));
     for (uint32_t i = 0; ok && i < retry->from.range_count; i++) {
-        ok = later_find_span(&reading, i, &spans[i], err);
+        ok = retry_find_span(staging->job, &retry->from, i,
+                             later_events_need_range(&retry->later, i), &spans[i], err);
     }
     ok = ok && range_reader_new(staging->job->runtime.config, CLIENT_INPUT, &reader, err) &&
          range_reader_read(reader, spans, retry->from.range_count, later_take, &reading,

@@ -148,7 +148,7 @@ static const char *entry_root_field(const struct mapping_scope *scope, const cha
     return field;
 }
 
-/* The entry without its TABLE, if that is the topic's or its root's; else the whole entry. */
+/* The entry without its TABLE, if that is the topic's or its root's, and without a path's "$.". */
 static const char *entry_field(const struct mapping_scope *scope, const char *entry,
                                compare_names *compare)
 {
@@ -157,7 +157,8 @@ static const char *entry_field(const struct mapping_scope *scope, const char *en
     if (field == NULL && scope->root != NULL) {
         field = entry_root_field(scope, entry, compare);
     }
-    return field != NULL ? field : entry;
+    field = field != NULL ? field : entry;
+    return strncmp(field, "$.", 2) == 0 ? field + 2 : field;
 }
 
 /* A field's own name may have a dot, too. */
@@ -171,8 +172,11 @@ static struct strlist list_entries(const struct mapping_scope *scope, const char
 {
     struct strlist entries = config_mapping_entries(list);
 
-    for (size_t i = 0; list == scope->config->table.rename && i < entries.count; i++) {
-        (void)config_mapping_cut(entries.items[i]);
+    for (size_t i = 0; i < entries.count; i++) {
+        if (list == scope->config->table.rename) {
+            (void)config_mapping_cut(entries.items[i]);
+        }
+        entries.items[i] = strbuf_replace(entries.items[i], "[*]", ""); /* as exclusion.h says */
     }
     return entries;
 }
@@ -215,6 +219,33 @@ struct strlist mapping_fields(const struct mapping_scope *scope, const char *lis
     return entries;
 }
 
+struct strlist mapping_paths(const struct mapping_scope *scope, const char *list)
+{
+    struct strlist paths = mapping_fields(scope, list);
+    struct strlist entries = list_entries(scope, list);
+
+    for (size_t i = 0; i < entries.count; i++) {
+        if (strstr(entries.items[i], "$.") == NULL) {
+            strlist_add_once(&paths, mem_text(entries.items[i]));
+        }
+    }
+    strlist_deinit(&entries);
+    return paths;
+}
+
+bool mapping_cuts(const struct mapping_scope *scope, const char *list, const char *field)
+{
+    struct strlist paths = mapping_paths(scope, list);
+    const size_t size = strlen(field);
+    bool is_cut = false;
+
+    for (size_t i = 0; !is_cut && i < paths.count; i++) {
+        is_cut = strncasecmp(paths.items[i], field, size) == 0 && paths.items[i][size] == '.';
+    }
+    strlist_deinit(&paths);
+    return is_cut;
+}
+
 char *mapping_misspelt(const struct mapping_scope *scope, const char *field)
 {
     const struct table_settings *settings = &scope->config->table;
@@ -225,7 +256,7 @@ char *mapping_misspelt(const struct mapping_scope *scope, const char *field)
     char *found = NULL;
 
     for (size_t l = 0; l < COUNT(lists); l++) {
-        struct strlist entries = mapping_fields(&own, lists[l]);
+        struct strlist entries = list_entries(&own, lists[l]);
 
         for (size_t i = 0; found == NULL && i < entries.count; i++) {
             const char *meant = entry_field(&own, entries.items[i], strncasecmp);
@@ -233,7 +264,7 @@ char *mapping_misspelt(const struct mapping_scope *scope, const char *field)
             if ((strcasecmp(meant, field) == 0 || strcasecmp(meant, spelled) == 0) &&
                 !mapping_lists(scope, lists[l], field) &&
                 !mapping_lists(scope, settings->exclude, field)) {
-                found = mem_text(entries.items[i]);
+                found = mem_text(entry_field(&own, entries.items[i], strncmp));
             }
         }
         strlist_deinit(&entries);

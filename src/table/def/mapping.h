@@ -4,6 +4,7 @@
  * An entry of these lists is FIELD or TABLE.FIELD, as the records spell them. TABLE is the topic's
  * name or the name of the table that it fills, or the end of either behind a dot. An entry with a
  * table wins over one without. A partitioned table's entry in `exclude` covers its partitions.
+ * In `exclude`, FIELD may be a path such as $.items[*].card, and TABLE.FIELD is a path, too.
  *
  * Of `config`, only output_table and table are read. The functions parse the lists, so don't call
  * them for each record. The caller frees what they return. Any thread. */
@@ -56,6 +57,12 @@ bool mapping_lists(const struct mapping_scope *scope, const char *list, const ch
 /* The list's entries in their order, without a new name, and without TABLE where that is the
  * topic's. Other entries with a dot stay whole, as a field's own name may have one. */
 struct strlist mapping_fields(const struct mapping_scope *scope, const char *list);
+
+/* For `exclude`: each reading of each entry as a path from the row, such as "items.card". */
+struct strlist mapping_paths(const struct mapping_scope *scope, const char *list);
+
+/* True: one of these paths leads into the field. */
+bool mapping_cuts(const struct mapping_scope *scope, const char *list, const char *field);
 
 /* An entry, as mapping_fields gives it, that misses the field only by case, or is spelled as
  * output.table.names spells the column. NULL = there is none. */

@@ -5,6 +5,7 @@
 #include "table/def/soft_delete.h"
 #include "table/row/row.h"
 
+#include <strings.h>
 #include <yyjson.h>
 
 enum { FIELDS_MAX = 4096 }; /* beyond that, the names are probably data */
@@ -26,6 +27,7 @@ struct field_map *field_map_new(const struct config *config, const struct dialec
                               .may_exclude =
                                   config->table.exclude != NULL || config->table.include != NULL};
     map->key_fields = mapping_key_fields(&map->scope);
+    map->paths = mapping_paths(&map->scope, config->table.exclude);
     mapping_types(&map->scope, &map->types);
     return map;
 }
@@ -60,6 +62,8 @@ void field_map_free(struct field_map *map)
     if (map != NULL) {
         field_map_reset(map);
         strlist_deinit(&map->key_fields);
+        strlist_deinit(&map->paths);
+        strlist_deinit(&map->met_paths);
         field_type_deinit(&map->types);
         free(map);
     }
@@ -149,6 +153,8 @@ void field_map_bind(struct field_map *map, struct table_def *def)
     }
     field_map_reset(map);
     map->scope = table_def_scope(def, map->config, map->scope.topic);
+    strlist_deinit(&map->paths);
+    map->paths = mapping_paths(&map->scope, map->config->table.exclude);
     map->def = def;
     map->key = def == NULL ? NULL : field_map_find_key(map);
     if (def == NULL) {
@@ -377,9 +383,20 @@ const struct mapped_field *field_map_find(struct field_map *map, const char *nam
     return field;
 }
 
+void field_map_meet_path(struct field_map *map, const char *path)
+{
+    for (size_t i = 0; i < map->paths.count; i++) {
+        const char *own = map->paths.items[i];
+
+        if (strcasecmp(own, path) == 0 && !strlist_has(&map->met_paths, own)) {
+            strlist_add(&map->met_paths, mem_text(own));
+        }
+    }
+}
+
 bool field_map_has(const struct field_map *map, const char *name)
 {
-    return field_map_peek(map, name, strlen(name)) != NULL;
+    return field_map_peek(map, name, strlen(name)) != NULL || strlist_has(&map->met_paths, name);
 }
 
 bool field_map_includes_nothing(const struct field_map *map)
@@ -444,6 +461,12 @@ static bool field_map_takes_key_field(const struct field_map *map, const struct 
     }
     return field->is_in_exclude && settings->key == TABLE_KEY_AUTO &&
            (def == NULL || row_usual_key(def, settings) != NULL);
+}
+
+bool field_map_takes_key(const struct field_map *map)
+{
+    return (map->key_fields.count > 0 && map->config->table.key == TABLE_KEY_KEY) ||
+           field_map_takes_key_field(map, &(struct mapped_field){.is_in_exclude = true});
 }
 
 bool field_map_check_record(struct field_map *map, const struct change *change, struct err *err)

@@ -36,11 +36,13 @@ struct field_map {
     const struct table_key *key; /* the table's key of these fields; NULL = it has none */
     struct field_type types;     /* as mapping_types gives them */
     bool may_exclude;            /* `exclude` or `include` is set */
+    struct strlist paths;        /* of `exclude`, as mapping_paths gives them */
     bool has_records;            /* with fields, since the start */
 
     /* Private to field_map.c. */
     const struct dialect *dialect;
     const struct table_def *def;
+    struct strlist met_paths;
     bool *is_spared;   /* for each column */
     bool has_included; /* `include` names a column */
     bool has_excluded; /* a field has come that is left out */
@@ -61,11 +63,17 @@ void field_map_bind(struct field_map *map, struct table_def *def);
 /* Never NULL. Valid until the next call. */
 const struct mapped_field *field_map_find(struct field_map *map, const char *name, size_t size);
 
-/* A field of that name has come since field_map_bind. */
+/* A record has had a nested field at this one of `paths`. */
+void field_map_meet_path(struct field_map *map, const char *path);
+
+/* A field of that name has come since field_map_bind, or field_map_meet_path was called for it. */
 bool field_map_has(const struct field_map *map, const char *name);
 
 /* `include` leaves fields out, and names none of the table's columns. Accepts NULL. */
 bool field_map_includes_nothing(const struct field_map *map);
+
+/* True: the table gets the fields of a record's key. */
+bool field_map_takes_key(const struct field_map *map);
 
 /* ERR_SETTINGS: the table contradicts the lists, or output.table.key.fields. Accepts NULL. */
 MUST_CHECK bool field_map_check_table(const struct field_map *map, struct err *err);

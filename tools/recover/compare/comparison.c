@@ -23,21 +23,22 @@ static const char EXCLUDED[] = "excluded";
 static const char MASKED[] = "masked";
 static const char UNSENT[] = "in no event";
 
-/* output.table.exclude or include leaves the column out. An entry for a root in the source counts
- * even if the copy's table is no partition. */
+/* output.table.exclude or include leaves the column out, or a part of it. An entry for a root in the
+ * source counts even if the copy's table is no partition. */
 static bool facts_leave_unmapped(const struct comparison_facts *facts, const char *name)
 {
     struct field_map *map = facts->defs[IN_COPY]->map;
-    bool is_unmapped = field_map_excludes(map, name);
+    const char *exclude = facts->config->table.exclude;
+    bool is_unmapped =
+        field_map_excludes(map, name) || (map != NULL && mapping_cuts(&map->scope, exclude, name));
 
     for (size_t i = 0; map != NULL && i < facts->ancestors.count; i++) {
         const char *own = strstr(map->scope.topic, facts->name);
         char *topic = mem_print("%.*s%s", own == NULL ? 0 : (int)(own - map->scope.topic),
                                 map->scope.topic, facts->ancestors.items[i]);
+        const struct mapping_scope scope = {.config = facts->config, .topic = topic};
 
-        is_unmapped |=
-            mapping_lists(&(struct mapping_scope){.config = facts->config, .topic = topic},
-                          facts->config->table.exclude, name);
+        is_unmapped |= mapping_lists(&scope, exclude, name) || mapping_cuts(&scope, exclude, name);
         free(topic);
     }
     return is_unmapped;

@@ -150,7 +150,8 @@ static void mapping_search_take(void *arg, const struct source_column *column)
             scope.topic = diff->tables[i].topic;
         }
     }
-    search->is_found = mapping_lists(&scope, search->entry, column->name);
+    search->is_found = mapping_lists(&scope, search->entry, column->name) ||
+                       mapping_cuts(&scope, search->entry, column->name);
     free(guess);
 }
 

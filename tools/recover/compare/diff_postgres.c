@@ -16,7 +16,7 @@ static const char SOURCE_COLUMNS_SQL[] =
     "FROM pg_attribute JOIN pg_class c ON c.oid = attrelid "
     "JOIN pg_namespace n ON n.oid = relnamespace "
     "WHERE relkind IN ('r', 'p') AND nspname !~ '^pg_' AND attnum > 0 "
-    "AND right(:entry, length(attname)) = attname";
+    "AND strpos(:entry, attname) > 0";
 
 /* ---- either side ---- */
 

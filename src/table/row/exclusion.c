@@ -1,0 +1,458 @@
+/* One walk writes a JSON document again, without the members that are excluded:
+ *
+ *     AT_ENVELOPE ─payload─► AT_EVENT ─before, after─► AT_ROW ─each field─► IN_ROW
+ *
+ * A record may lack the first two places. The walk knows the path from the row to where it is, as
+ * names with dots between, and compares that with the map's paths. */
+#include "table/row/exclusion.h"
+
+#include "base/strbuf.h"
+#include "config/config_format.h"
+#include "protocol/packed_headers.h"
+
+#include <strings.h>
+#include <yyjson.h>
+
+enum { DEPTH_MAX = 256 }; /* what lies deeper counts as unreadable */
+
+enum place { AT_ENVELOPE, AT_EVENT, AT_ROW, IN_ROW };
+
+struct cutting {
+    struct field_map *map;
+    bool is_withholding; /* whole fields go, too, and so does a path that begins below the row */
+    bool is_key;
+    bool is_event;
+    struct bytes key; /* of the record; null = it isn't looked for */
+
+    struct buffer out, path;
+    int depth;
+    size_t cuts;
+    bool has_cut_more;  /* than a row loses */
+    bool has_cut_key;   /* an excluded value equals `key` */
+    bool is_unreadable; /* a place that may have an excluded field is no JSON */
+};
+
+static void cutting_put(struct cutting *cutting, yyjson_val *value, enum place place);
+
+static void cutting_deinit(struct cutting *cutting)
+{
+    buffer_deinit(&cutting->out);
+    buffer_deinit(&cutting->path);
+}
+
+/* ---- paths ---- */
+
+static bool text_may_have_fields(const char *text)
+{
+    text += strspn(text, " \t\r\n");
+    return text[0] == '{' || (text[0] == '[' && strchr(text, '{') != NULL);
+}
+
+static bool value_may_have_fields(yyjson_val *value)
+{
+    return yyjson_is_ctn(value) ||
+           (yyjson_is_str(value) && text_may_have_fields(unsafe_yyjson_get_str(value)));
+}
+
+/* True: an excluded path begins with these names, and `next` follows: a dot, or its end. */
+static bool paths_begin(const struct field_map *map, const char *names, size_t size, char next)
+{
+    for (size_t i = 0; i < map->paths.count; i++) {
+        const char *path = map->paths.items[i];
+
+        if (strncasecmp(path, names, size) == 0 && strlen(path) >= size && path[size] == next) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* True: an excluded path leads into a field of this row or key. Most records end here. */
+static bool paths_enter(const struct field_map *map, yyjson_val *row)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(row);
+
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        if (value_may_have_fields(yyjson_obj_iter_get_val(name)) &&
+            paths_begin(map, change_json_name(name), yyjson_get_len(name), '.')) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* True: the member at the walk's path is excluded. A bad record may have its row in a place that
+ * the job doesn't know, as in another tool's envelope. So there each end of the path counts. */
+static bool cutting_excludes(struct cutting *cutting, enum place place)
+{
+    const char *path = cutting->path.at;
+
+    if (place == IN_ROW && paths_begin(cutting->map, path, strlen(path), '\0')) {
+        field_map_meet_path(cutting->map, path);
+        return true;
+    }
+    if (place == AT_ROW && cutting->is_withholding && field_map_excludes(cutting->map, path)) {
+        return true;
+    }
+    for (const char *at = path; cutting->is_withholding && *at != '\0'; at++) {
+        if ((at == path || at[-1] == '.') && paths_begin(cutting->map, at, strlen(at), '\0')) {
+            cutting->has_cut_more = true;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- the walk ---- */
+
+static void cutting_copy(struct cutting *cutting, yyjson_val *value)
+{
+    size_t size;
+    char *text = change_json_write(value, &size);
+
+    buffer_put(&cutting->out, text, size);
+    free(text);
+}
+
+static void cutting_put_name(struct cutting *cutting, yyjson_val *name)
+{
+    buffer_put(&cutting->out, ",", cutting->out.at[cutting->out.size - 1] == '{' ? 0 : 1);
+    cutting_copy(cutting, name);
+    buffer_put(&cutting->out, ":", 1);
+}
+
+static void cutting_put_field(struct cutting *cutting, yyjson_val *name, enum place place)
+{
+    yyjson_val *value = yyjson_obj_iter_get_val(name);
+    const size_t size = cutting->path.size;
+
+    strbuf_add(&cutting->path, "%s%s", place == IN_ROW ? "." : "", change_json_name(name));
+    if (cutting_excludes(cutting, place)) {
+        const struct bytes text = {.at = unsafe_yyjson_get_str(value),
+                                   .size = (int64_t)yyjson_get_len(value)};
+
+        cutting->cuts++;
+        cutting->has_cut_key |=
+            (yyjson_is_str(value) || yyjson_is_raw(value)) && bytes_are_equal(&text, &cutting->key);
+    } else {
+        cutting_put_name(cutting, name);
+        cutting_put(cutting, value, IN_ROW);
+    }
+    cutting->path.size = size;
+    cutting->path.at[size] = '\0';
+}
+
+static void cutting_put_object(struct cutting *cutting, yyjson_val *object, enum place place)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(object);
+
+    buffer_put(&cutting->out, "{", 1);
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        yyjson_val *value = yyjson_obj_iter_get_val(name);
+
+        if (place == AT_ROW || place == IN_ROW) {
+            cutting_put_field(cutting, name, place);
+            continue;
+        }
+        cutting_put_name(cutting, name);
+        if (place == AT_ENVELOPE && yyjson_equals_str(name, "payload")) {
+            cutting_put(cutting, value, cutting->is_event ? AT_EVENT : AT_ROW);
+        } else if (yyjson_equals_str(name, "before") || yyjson_equals_str(name, "after") ||
+                   yyjson_equals_str(name, "payload")) {
+            cutting_put(cutting, value, AT_ROW);
+        } else {
+            cutting_copy(cutting, value);
+        }
+    }
+    buffer_put(&cutting->out, "}", 1);
+}
+
+static void cutting_put_array(struct cutting *cutting, yyjson_val *array)
+{
+    yyjson_arr_iter items = yyjson_arr_iter_with(array);
+
+    buffer_put(&cutting->out, "[", 1);
+    for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
+        buffer_put(&cutting->out, ",", items.idx > 1 ? 1 : 0);
+        cutting_put(cutting, item, IN_ROW);
+    }
+    buffer_put(&cutting->out, "]", 1);
+}
+
+/* A string that looks like JSON, as Debezium sends a jsonb. False: it isn't JSON. */
+static bool cutting_put_string(struct cutting *cutting, yyjson_val *string, enum place place)
+{
+    yyjson_doc *doc = change_json_read(
+        (struct bytes){.at = yyjson_get_str(string), .size = (int64_t)yyjson_get_len(string)});
+    const size_t begin = cutting->out.size;
+    const size_t cuts = cutting->cuts;
+    const bool is_json = doc != NULL;
+    yyjson_val rest = *string;
+
+    if (is_json) {
+        cutting_put(cutting, yyjson_doc_get_root(doc), place);
+    }
+    if (cutting->cuts > cuts) {
+        rest = (yyjson_val){0};
+        yyjson_set_strn(&rest, cutting->out.at + begin, cutting->out.size - begin);
+    }
+    cutting->out.size = begin;
+    cutting_copy(cutting, &rest);
+    yyjson_doc_free(doc);
+    return is_json;
+}
+
+static void cutting_put(struct cutting *cutting, yyjson_val *value, enum place place)
+{
+    const bool is_on_path =
+        place != IN_ROW || paths_begin(cutting->map, cutting->path.at, cutting->path.size, '.');
+
+    cutting->is_unreadable |= ++cutting->depth > DEPTH_MAX;
+    if (cutting->depth > DEPTH_MAX || !(is_on_path || cutting->is_withholding)) {
+        cutting_copy(cutting, value);
+    } else if (yyjson_is_obj(value)) {
+        cutting_put_object(cutting, value, place);
+    } else if (yyjson_is_arr(value) && place == IN_ROW) {
+        cutting_put_array(cutting, value);
+    } else if (yyjson_is_str(value) && value_may_have_fields(value)) {
+        const bool is_json = cutting_put_string(cutting, value, place);
+
+        cutting->is_unreadable |= !is_json && is_on_path;
+    } else {
+        cutting->is_unreadable |=
+            place != IN_ROW && !yyjson_is_null(value) && (!cutting->is_key || yyjson_is_arr(value));
+        cutting_copy(cutting, value);
+    }
+    cutting->depth--;
+}
+
+/* Returns the text without the excluded fields; its bytes belong to `records`. `part`: the row or
+ * the key that change_read has found in the text. */
+static struct bytes cutting_run(struct cutting *cutting, struct bytes text,
+                                const struct change_part *part, struct records *records)
+{
+    yyjson_doc *doc = change_json_read(text);
+    yyjson_val *root = yyjson_doc_get_root(doc);
+    enum place place = part->text.at == text.at ? AT_ROW : AT_ENVELOPE;
+
+    if (cutting->is_event && yyjson_obj_get(root, "op") != NULL) {
+        place = AT_EVENT;
+    }
+    cutting->is_unreadable = doc == NULL;
+    if (doc != NULL) {
+        cutting_put(cutting, root, place);
+        /* The parser ends at a zero byte, and hasn't seen what follows it. */
+        if (cutting->cuts > 0 || (cutting->is_withholding && strlen(text.at) < (size_t)text.size)) {
+            text = records_copy(
+                records, (struct bytes){.at = cutting->out.at, .size = (int64_t)cutting->out.size});
+        }
+    }
+    yyjson_doc_free(doc);
+    cutting_deinit(cutting);
+    return text;
+}
+
+/* ---- rows ---- */
+
+bool exclusion_cut(struct field_map *map, struct change *change, struct records *records,
+                   struct input_record *record)
+{
+    struct cutting cutting = {.map = map, .is_event = change->event != NULL, .key.size = -1};
+    struct bytes value;
+
+    if (!paths_enter(map, change->row.json) && !paths_enter(map, change->before.json)) {
+        return false;
+    }
+    value = cutting_run(&cutting, change_value(change), &change->row, records);
+    if (cutting.cuts > 0) {
+        record->value = value;
+        record->schema = 0;
+    }
+    return cutting.cuts > 0;
+}
+
+/* Walks a row or a key only for what the walk finds. */
+static struct cutting cutting_try(struct field_map *map, yyjson_val *row)
+{
+    struct cutting cutting = {.map = map, .key.size = -1};
+
+    if (paths_enter(map, row)) {
+        cutting_put(&cutting, row, AT_ROW);
+        cutting_deinit(&cutting);
+    }
+    return cutting;
+}
+
+static bool event_has_field(const struct change *change, const char *name)
+{
+    return yyjson_obj_get(change->row.json, name) != NULL ||
+           field_type_member(change->row.type, name) != NULL;
+}
+
+/* Counts the excluded fields that the source's table has lost, less those that it has gained. */
+static int event_count_lost(const struct field_map *map, const struct change *change,
+                            const struct source_table *source, const char **name_out)
+{
+    int count = 0;
+
+    for (size_t i = 0; i < map->paths.count; i++) {
+        const char *name = map->paths.items[i];
+        const bool was_there = source_table_field(source, name) != NULL;
+
+        if (was_there != event_has_field(change, name)) {
+            count += was_there ? 1 : -1;
+            *name_out = was_there ? name : *name_out;
+        }
+    }
+    return count;
+}
+
+/* Exclusions go by name. False: an excluded field has gone while another one has come, so the
+ * source may have renamed it. */
+static bool event_check_renames(struct field_map *map, const struct change *change,
+                                const struct source_table *source, struct row *row)
+{
+    const struct table_settings *settings = &map->config->table;
+    yyjson_obj_iter names = yyjson_obj_iter_with(change->row.json);
+    const struct change_source *origin;
+    const char *lost = "";
+
+    if (!change->is_debezium || source->count == 0 || change->row.is_string ||
+        event_count_lost(map, change, source, &lost) <= 0) {
+        return true;
+    }
+    origin = change_source(change);
+    if ((origin->position.at.time_ms > 0 && origin->position.at.time_ms < source->since.time_ms) ||
+        (origin->table != NULL && source_names_differ(origin->table, source->table))) {
+        return true; /* the event is late, or of another table */
+    }
+    for (yyjson_val *each; (each = yyjson_obj_iter_next(&names)) != NULL;) {
+        const char *name = change_json_name(each);
+        const char *topic = map->scope.topic;
+
+        if (source_table_field(source, name) == NULL && strncmp(name, "__", 2) != 0 &&
+            !field_map_excludes(map, name) && !mapping_lists(&map->scope, settings->rename, name)) {
+            return row_refuse_table(
+                row,
+                "the topic '%s' has lost the excluded field %s, and gained %s. If that is a new "
+                "field which the table may have, set output.table.rename = %s%s%s.%s:%s. If the "
+                "source has renamed it, set output.table.exclude = %s, %s.%s",
+                topic, lost, name, settings->rename != NULL ? settings->rename : "",
+                settings->rename != NULL ? ", " : "", topic, name, field_map_column_name(map, name),
+                settings->exclude, topic, name);
+        }
+    }
+    return true;
+}
+
+bool exclusion_check(struct field_map *map, const struct change *change,
+                     const struct source_table *source, struct row *row)
+{
+    if (cutting_try(map, change->key.json).cuts > 0 && field_map_takes_key(map)) {
+        return row_refuse_table(
+            row,
+            "output.table.exclude leaves out a nested field that is in the "
+            "keys of the topic '%s'. The table gets these keys: change the list",
+            map->scope.topic);
+    }
+    if (cutting_try(map, change->row.json).is_unreadable ||
+        cutting_try(map, change->before.json).is_unreadable) {
+        row_refuse(row, "value", "a path of output.table.exclude leads into invalid JSON");
+        return false;
+    }
+    return event_check_renames(map, change, source, row);
+}
+
+/* ---- records that are set aside ---- */
+
+static bool bytes_begin(struct bytes bytes, const char *text)
+{
+    return bytes.size >= (int64_t)strlen(text) && memcmp(bytes.at, text, strlen(text)) == 0;
+}
+
+enum withheld exclusion_withheld(struct bytes headers, struct bytes *own_out)
+{
+    struct bytes name;
+    struct bytes value;
+
+    *own_out = headers;
+    for (struct bytes rest = headers; rest.size > 0;) {
+        const int64_t before = headers.size - rest.size;
+
+        if (!packed_headers_take(&rest, &name, &value)) {
+            break;
+        }
+        if (rest.size == 0 && bytes_begin(name, WITHHELD_HEADER)) {
+            *own_out = before == 0 ? (struct bytes){.size = -1}
+                                   : (struct bytes){.at = headers.at, .size = before};
+            return bytes_begin(value, "fields") ? WITHHELD_FIELDS : WITHHELD_RECORD;
+        }
+    }
+    return WITHHELD_NOTHING;
+}
+
+/* Debezium's headers may repeat the key. */
+static struct bytes headers_withhold(struct bytes own, bool has_cut_key, const char *what,
+                                     struct records *records)
+{
+    struct buffer block = {0};
+    struct bytes name;
+    struct bytes value;
+
+    while (own.size > 0 && packed_headers_take(&own, &name, &value)) {
+        if (!has_cut_key || !bytes_begin(name, "__debezium.")) {
+            packed_headers_add(&block, name, value);
+        }
+    }
+    packed_headers_add(&block,
+                       (struct bytes){.at = WITHHELD_HEADER, .size = sizeof(WITHHELD_HEADER) - 1},
+                       (struct bytes){.at = what, .size = (int64_t)strlen(what)});
+    value = records_copy(records, (struct bytes){.at = block.at, .size = (int64_t)block.size});
+    buffer_deinit(&block);
+    return value;
+}
+
+static bool format_is_plain(const char *text)
+{
+    struct config_format format;
+
+    return config_format_read(text, &format) && format.kind == FORMAT_PLAIN;
+}
+
+struct input_record exclusion_withhold(struct field_map *map, const struct change *change,
+                                       struct records *records)
+{
+    struct input_record kept = *change->record;
+    const bool has_plain_key = format_is_plain(map->config->key_format);
+    const bool is_decoded = kept.raw != 0 && records_raw(records, &kept).fault == NULL;
+    struct cutting key = {.map = map, .is_withholding = true, .is_key = true, .key.size = -1};
+    struct cutting value = {
+        .map = map, .is_withholding = true, .is_event = change->event != NULL, .key = kept.key};
+    struct bytes own;
+    const enum withheld was = exclusion_withheld(kept.headers, &own);
+    bool is_exact;
+
+    assert(kept.schema == 0);
+    if (kept.value.size >= 0) {
+        kept.value = cutting_run(&value, kept.value, &change->row, records);
+    }
+    if (!has_plain_key && !is_decoded && was == WITHHELD_NOTHING) {
+        key.is_unreadable = true;
+    } else if (kept.key.size > 0 && text_may_have_fields(kept.key.at)) {
+        kept.key = cutting_run(&key, kept.key, &change->key, records);
+    }
+    if (value.is_unreadable) {
+        kept.value = own = (struct bytes){.size = -1};
+    }
+    if (value.is_unreadable || value.has_cut_key || key.is_unreadable) {
+        kept.key = (struct bytes){.size = -1};
+    }
+
+    const bool has_cut_key = !bytes_are_equal(&kept.key, &change->record->key);
+
+    is_exact = was != WITHHELD_RECORD && !value.is_unreadable && !value.has_cut_more &&
+               !has_cut_key && has_plain_key && format_is_plain(map->config->value_format);
+    kept.headers = headers_withhold(own, has_cut_key, is_exact ? "fields" : "record", records);
+    kept.raw = 0;
+    return kept;
+}
