@@ -42,6 +42,7 @@
 #include "base/buffer.h"
 #include "base/err.h"
 #include "formats/avro_choices.h"
+#include "formats/decoded.h"
 #include "formats/field_type.h"
 #include "formats/schema_file.h"
 
@@ -51,6 +52,9 @@ struct avro;
  * define. The texts aren't needed later. */
 struct avro *avro_new(const struct schema_file *files, size_t count, struct err *err);
 void avro_free(struct avro *avro);
+
+/* The first mistake in a decimal, which Avro's rules then read as bytes; NULL = there is none. */
+const char *avro_decimal_mistake(const struct avro *avro);
 
 /* Fills a zero type with what the schema says about the JSON. It borrows only its unions. */
 void avro_fields(const struct avro *avro, struct field_type *type);
@@ -70,10 +74,6 @@ void avro_branch_fields(const struct avro *avro, size_t branch, struct field_typ
 /* The same for a branch of a field's `avro_union`. False: the union has fewer branches. */
 bool avro_union_fields(const struct avro_type *choice, size_t branch, struct field_type *type);
 
-/* Calls `found` for each union inside the datum with two branches whose JSON can be equal. Two
- * numbers don't count, since equal JSON is the same value then. */
-void avro_find_alike_branches(const struct avro *avro, void (*found)(const char *a, const char *b));
-
 /* Appends a number in Avro's form, as it also stands before bytes. */
 void avro_put_long_number(struct buffer *datum, int64_t number);
 
@@ -84,9 +84,10 @@ bool avro_is_bytes(const struct avro *avro);
 bool avro_has_text(const struct avro *avro);
 
 /* Appends the JSON of one datum, which takes all `size` bytes, and adds to `choices`, which may be
- * NULL. On failure (ERR_CONTENT) the text is as before. decoded.h has its limit. */
+ * NULL. On failure (ERR_CONTENT) the text is as before. decoded.h has its limit, and `options`. */
 MUST_CHECK bool avro_decode(const struct avro *avro, const void *datum, size_t size,
-                            struct avro_choices *choices, struct buffer *json, struct err *err);
+                            unsigned options, struct avro_choices *choices, struct buffer *json,
+                            struct err *err);
 
 /* Appends the datum of one text of JSON. `choices` may be NULL. On failure (ERR_CONTENT) the datum
  * is as before. */

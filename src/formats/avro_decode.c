@@ -20,8 +20,10 @@ struct decoder {
     struct buffer *json;
     struct err *err;
     struct avro_choices *choices; /* NULL = nobody needs them */
-    size_t json_max;              /* for json->size */
-    size_t empty_left;            /* so many values may still take no bytes */
+    const struct avro_type *root;
+    unsigned options;
+    size_t json_max;   /* for json->size */
+    size_t empty_left; /* so many values may still take no bytes */
     unsigned depth;
     struct json_map_keys keys;
     struct json_trail trail;
@@ -109,6 +111,12 @@ static bool go_deeper(struct decoder *in)
 
 /* ---- single values ---- */
 
+static bool put_string(struct decoder *in, const uint8_t *bytes, size_t size)
+{
+    return json_put_exact_string(in->json, bytes, size) || (in->options & DECODED_KEEPS_BYTES) ||
+           FAULT(in, "isn't UTF-8: if it is no text, give it the type bytes in the schema");
+}
+
 static bool decode_text(struct decoder *in, const struct avro_type *type)
 {
     const uint8_t *bytes;
@@ -118,8 +126,9 @@ static bool decode_text(struct decoder *in, const struct avro_type *type)
         return false;
     }
     if (type->kind == AVRO_STRING) {
-        json_put_string(in->json, bytes, size);
-    } else if (type->kind != AVRO_DECIMAL) {
+        return put_string(in, bytes, size);
+    }
+    if (type->kind != AVRO_DECIMAL) {
         json_put_base64(in->json, bytes, size);
     } else if (size <= AVRO_DECIMAL_BYTES) {
         avro_put_decimal(in->json, bytes, size, type->digits);
@@ -319,11 +328,10 @@ static bool decode_item(struct decoder *in, const struct avro_type *type, uint64
 
     buffer_put(in->json, ",", 1);
     if (type->kind == AVRO_MAP) {
-        if (!take_bytes(in, &KEY, &key, &size)) {
+        if (!take_bytes(in, &KEY, &key, &size) || !put_string(in, key, size)) {
             json_trail_index(&in->trail, index);
             return false;
         }
-        json_put_string(in->json, key, size);
         json_map_note_key(&in->keys, in->json, start);
         buffer_put(in->json, ":", 1);
     }
@@ -364,14 +372,49 @@ static bool decode_items(struct decoder *in, const struct avro_type *type)
     return true;
 }
 
+/* A record keeps its members, so a query of them needn't know of "@type". */
+static bool decode_named(struct decoder *in, const struct avro_type *branch)
+{
+    const bool is_record = branch->kind == AVRO_RECORD;
+    const char *name = avro_type_name(branch);
+    size_t comma;
+
+    buffer_put(in->json, "{\"@type\":", strlen("{\"@type\":"));
+    json_put_string(in->json, name, strlen(name));
+    if (!is_record) {
+        buffer_put(in->json, ",\"value\":", strlen(",\"value\":"));
+    }
+    comma = in->json->size;
+    if (!decode(in, branch)) {
+        return false;
+    }
+    if (is_record && branch->count > 0) {
+        in->json->at[comma] = ',';
+    } else {
+        in->json->size = is_record ? comma : in->json->size;
+        buffer_put(in->json, "}", 1);
+    }
+    return true;
+}
+
+/* Of a union with several types beside null. Of two that look alike, a string stays plain. */
 static bool decode_choice(struct decoder *in, const struct avro_type *type,
                           const struct avro_part *branch)
 {
+    const unsigned option =
+        branch->type->kind == AVRO_RECORD ? DECODED_NAMES_RECORDS : DECODED_NAMES_TEXTS;
     size_t start = in->json->size;
     uint64_t value;
 
+    if ((in->options & option) && type != in->root && branch->type->kind != AVRO_STRING &&
+        avro_branch_has_twin(type, branch->type)) {
+        return decode_named(in, branch->type);
+    }
     if (!decode(in, branch->type)) {
         return false;
+    }
+    if (in->choices == NULL) {
+        return true;
     }
     value = avro_choices_hash_json(in->json->at + start, in->json->size - start);
     avro_choices_add(in->choices, avro_choice_of(type, branch, value));
@@ -417,8 +460,7 @@ static bool decode(struct decoder *in, const struct avro_type *type)
         if (!take_part(in, type, &part) || !go_deeper(in)) {
             return false;
         }
-        ok = type->choice_field != 0 && in->choices != NULL ? decode_choice(in, type, part)
-                                                            : decode(in, part->type);
+        ok = type->choice_field != 0 ? decode_choice(in, type, part) : decode(in, part->type);
         break;
     case AVRO_ARRAY:
     case AVRO_MAP:
@@ -448,7 +490,7 @@ size_t avro_branch_of(const struct avro *avro, const void *datum, size_t size)
                                                : avro->root->count;
 }
 
-bool avro_decode(const struct avro *avro, const void *datum, size_t size,
+bool avro_decode(const struct avro *avro, const void *datum, size_t size, unsigned options,
                  struct avro_choices *choices, struct buffer *json, struct err *err)
 {
     size_t before = json->size;
@@ -460,6 +502,8 @@ bool avro_decode(const struct avro *avro, const void *datum, size_t size,
     in.json = json;
     in.err = err;
     in.choices = choices;
+    in.root = avro->root;
+    in.options = options;
     in.json_max = before + decoded_bytes_max(size);
     in.empty_left = size + EMPTY_VALUES_MAX;
     in.depth = 0;

@@ -199,19 +199,12 @@ static bool avro_may_look_like(const struct avro_type *a, const struct avro_type
     return is_text(b) ? is_text(a) : a->kind == AVRO_STRING && b->kind >= AVRO_DATE;
 }
 
-void avro_find_alike_branches(const struct avro *avro, void (*found)(const char *a, const char *b))
+bool avro_branch_has_twin(const struct avro_type *choice, const struct avro_type *branch)
 {
-    for (const struct avro_type *type = avro->types; type != NULL; type = type->next) {
-        const size_t count = type->kind == AVRO_UNION && type != avro->root ? type->count : 0;
-
-        for (size_t i = 0; i < count * count; i++) {
-            const struct avro_type *a = type->parts[i / count].type;
-            const struct avro_type *b = type->parts[i % count].type;
-
-            if (a != b && avro_may_look_like(a, b)) {
-                found(avro_type_name(a), avro_type_name(b));
-                break;
-            }
+    for (uint32_t i = 0; i < choice->count; i++) {
+        if (choice->parts[i].type != branch && avro_may_look_like(choice->parts[i].type, branch)) {
+            return true;
         }
     }
+    return false;
 }

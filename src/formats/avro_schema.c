@@ -15,8 +15,9 @@ struct build {
     struct avro *avro;
     struct err *err;
     unsigned depth;
-    void *named;    /* the types with a name, as a tree of tsearch */
-    uint64_t field; /* the hash of the name of the field that is being built */
+    void *named;            /* the types with a name, as a tree of tsearch */
+    uint64_t field;         /* the hash of the name of the field that is being built */
+    const char *field_name; /* NULL = there is no such field */
 };
 
 /* What has neither a name nor parts is never changed, so one of each is enough. */
@@ -164,9 +165,38 @@ static uint64_t number_of(yyjson_val *object, const char *name, uint64_t none)
     return end != NULL && *end == '\0' ? number : none;
 }
 
+static void note_decimal_mistake(struct build *build, const char *mistake)
+{
+    if (build->avro->decimal_mistake == NULL) {
+        build->avro->decimal_mistake = mem_print(
+            "the decimal %.100s would be read as bytes: %s. Write it as in \"type\": {\"type\": "
+            "\"bytes\", \"logicalType\": \"decimal\", \"precision\": 9, \"scale\": 2}",
+            build->field_name != NULL ? build->field_name : "value", mistake);
+    }
+}
+
+/* Connect's own parameters may make a decimal, too. */
+static bool is_plain_bytes(const struct avro_type *type)
+{
+    for (uint32_t i = 0; type->kind == AVRO_UNION && i < type->count; i++) {
+        if (is_plain_bytes(type->parts[i].type)) {
+            return true;
+        }
+    }
+    return (type->kind == AVRO_BYTES || type->kind == AVRO_FIXED) &&
+           type->logical_type.kind == FIELD_ANY;
+}
+
+/* True: `object` asks for a decimal, but `type` has stayed bytes. */
+static bool misses_decimal(const struct avro_type *type, yyjson_val *object)
+{
+    return yyjson_equals_str(yyjson_obj_get(object, "logicalType"), "decimal") &&
+           is_plain_bytes(type);
+}
+
 /* As Avro demands, a logical type that is unknown or makes no sense counts as if it weren't
  * there. */
-static void set_logical(struct avro_type *type, yyjson_val *value)
+static void set_logical(struct build *build, struct avro_type *type, yyjson_val *value)
 {
     const char *name = yyjson_get_str(yyjson_obj_get(value, "logicalType"));
     uint64_t precision = number_of(value, "precision", 0);
@@ -187,6 +217,9 @@ static void set_logical(struct avro_type *type, yyjson_val *value)
         type->precision = (uint32_t)precision;
         type->digits = kind == AVRO_DECIMAL ? (uint32_t)scale : LOGICAL[i].digits;
         return;
+    }
+    if (misses_decimal(type, value)) {
+        note_decimal_mistake(build, "its precision or scale is missing, in quotes, or too large");
     }
 }
 
@@ -240,6 +273,7 @@ static bool build_field(struct build *build, struct avro_part *part, yyjson_val 
         return false;
     }
     build->field = hash_bytes(part->json, part->json_size);
+    build->field_name = yyjson_get_str(yyjson_obj_get(field, "name"));
     if (type == NULL) {
         err_set(build->err, ERR_SETTINGS, 0, "it has no type");
     } else {
@@ -247,6 +281,10 @@ static bool build_field(struct build *build, struct avro_part *part, yyjson_val 
     }
     if (part->type == NULL) {
         return err_wrap(build->err, "field %s", yyjson_get_str(yyjson_obj_get(field, "name")));
+    }
+    if (misses_decimal(part->type, field)) {
+        note_decimal_mistake(build,
+                             "\"logicalType\" stands beside the field's type, not inside it");
     }
     if (preset != NULL) {
         part->preset = mem_zero(sizeof(*part->preset));
@@ -300,7 +338,7 @@ static const struct avro_type *build_named(struct build *build, enum avro_kind k
     if (kind == AVRO_FIXED) {
         type->is_fixed = true;
         type->size = number_of(value, "size", none);
-        set_logical(type, value);
+        set_logical(build, type, value);
         if (type->size > INT32_MAX) {
             err_set(build->err, ERR_SETTINGS, 0, "%s has no valid size", type->name);
             return NULL;
@@ -358,7 +396,7 @@ static const struct avro_type *build_object(struct build *build, yyjson_val *val
     }
     type = new_type(build, plain->kind, 0);
     avro_note_logical_type(type, value);
-    set_logical(type, value);
+    set_logical(build, type, value);
     return type;
 }
 
@@ -483,6 +521,11 @@ struct avro *avro_new(const struct schema_file *files, size_t count, struct err 
     return avro;
 }
 
+const char *avro_decimal_mistake(const struct avro *avro)
+{
+    return avro->decimal_mistake;
+}
+
 void avro_free(struct avro *avro)
 {
     if (avro == NULL) {
@@ -503,5 +546,6 @@ void avro_free(struct avro *avro)
         free(type->name);
         free(type);
     }
+    free(avro->decimal_mistake);
     free(avro);
 }

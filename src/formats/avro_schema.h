@@ -74,6 +74,7 @@ struct avro_type {
 struct avro {
     const struct avro_type *root;
     struct avro_type *types; /* the newest first */
+    char *decimal_mistake;   /* for avro_decimal_mistake */
 };
 
 /* A field's or a symbol's own name. */
@@ -91,6 +92,10 @@ const struct avro_part *avro_part_named(const struct avro_type *type, yyjson_val
 
 /* What a branch of a union is called: "long", "date", "shop.Paid". */
 const char *avro_type_name(const struct avro_type *type);
+
+/* True: another branch of the union may have the JSON of a value of `branch`. Two numbers don't
+ * count, since equal JSON is the same value then. */
+bool avro_branch_has_twin(const struct avro_type *choice, const struct avro_type *branch);
 
 /* The union had that branch for the value with that hash. */
 struct avro_choice avro_choice_of(const struct avro_type *choice, const struct avro_part *branch,

@@ -1,6 +1,6 @@
 /* A JSON Schema: what it says about the types of a record's values, and whether a value fits it.
- * Records that are read aren't checked, so they may have other values, and further fields. Any
- * thread. */
+ * Records that are read aren't checked, so they may have other values, and further fields. One
+ * thread at a time. */
 #ifndef JSON_SCHEMA_H
 #define JSON_SCHEMA_H
 
@@ -21,11 +21,9 @@ const char *json_schema_name(const struct json_schema *schema);
 /* Fills a zero type, which borrows nothing. What can't be read or found is FIELD_ANY. */
 void json_schema_fields(const struct json_schema *schema, struct field_type *type);
 
-/* ERR_CONTENT: it isn't JSON, or doesn't fit; the text names the field.
- *
- * A few keywords aren't checked, as `pattern`. A value that only such a keyword could refuse
- * passes, and *unchecked_out names the keyword; else it is NULL. */
-MUST_CHECK bool json_schema_check(const struct json_schema *schema, const char *json, size_t size,
-                                  const char **unchecked_out, struct err *err);
+/* ERR_CONTENT: it isn't JSON, or doesn't fit; the text names the field. A few keywords can't be
+ * checked, as `contains`. A value whose fit depends on such a keyword is refused, too. */
+MUST_CHECK bool json_schema_check(struct json_schema *schema, const char *json, size_t size,
+                                  struct err *err);
 
 #endif

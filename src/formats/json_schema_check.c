@@ -1,15 +1,20 @@
 /* Holds a value against a JSON Schema of the drafts 4 to 2020-12.
  *
  * Each keyword of a part gives a verdict, and the worst one counts. A keyword that isn't checked
- * gives UNSURE, which `not`, `oneOf` and `if` hand on. So a valid value is never refused for it.
+ * gives UNSURE, which `not`, `oneOf` and `if` hand on. A value that stays UNSURE is refused.
  *
  * References may run in a circle, and choices inside choices multiply. So depth and steps have
  * limits; past them the value is refused. */
 #include "formats/json_schema_files.h"
 
+#include "base/mem.h"
+#include "base/pattern.h"
 #include "formats/json_reader.h"
 #include "formats/json_trail.h"
 
+#include <ctype.h>
+#include <float.h>
+#include <locale.h>
 #include <math.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,6 +28,7 @@ enum {
 enum verdict { REFUSED, UNSURE, FITS };
 
 struct check {
+    struct json_schema *schema;
     const struct json_file *file; /* of the part that is under way */
     struct err *err;
     struct json_trail trail;
@@ -209,7 +215,117 @@ static enum verdict check_bound(struct check *check, const struct rule *rule, yy
     return FITS;
 }
 
+/* A double has 0.01 only nearly, so the quotient may miss a whole number by its rounding. */
+static enum verdict check_multiple(struct check *check, const struct rule *rule, yyjson_val *value)
+{
+    const long double step = is_number(rule->says) ? number_value(rule->says) : 0;
+    const bool is_exact = yyjson_is_int(value) && yyjson_is_int(rule->says);
+
+    if (step > 0 && fabsl(remainderl(number_value(value), step)) >
+                        (is_exact ? 0 : 2 * DBL_EPSILON * fabsl(number_value(value)))) {
+        return refuse_by(check, rule, "is no such multiple");
+    }
+    return FITS;
+}
+
+/* JavaScript's patterns have groups as (?:…), and escapes in brackets, as in [a\-\.]. POSIX needs
+ * neither, and takes a hyphen at the brackets' end. The caller frees the result. */
+static char *pattern_for_posix(const char *at)
+{
+    char *posix = mem_zero(strlen(at) * strlen("[:space:]") + 1);
+    bool in_brackets = false;
+    bool has_hyphen = false;
+
+    for (char *to = posix; *at != '\0'; at++) {
+        const bool is_escape = at[0] == '\\' && at[1] != '\0';
+
+        if (is_escape && in_brackets && at[1] == 's') {
+            to = stpcpy(to, "[:space:]");
+        } else if (is_escape && in_brackets && at[1] == '-') {
+            has_hyphen = true;
+        } else if (is_escape && in_brackets && ispunct((unsigned char)at[1]) &&
+                   strchr("\\[]^", at[1]) == NULL) {
+            *to++ = at[1];
+        } else if (is_escape) {
+            to = mempcpy(to, at, 2);
+        } else if (in_brackets && *at == ']') {
+            to = stpcpy(to, has_hyphen ? "-]" : "]");
+            in_brackets = has_hyphen = false;
+        } else {
+            in_brackets |= *at == '[';
+            *to++ = *at;
+            at += !in_brackets && strncmp(at, "(?:", 3) == 0 ? 2 : 0;
+        }
+        at += is_escape ? 1 : 0;
+    }
+    return posix;
+}
+
+/* NULL: POSIX can't express it. */
+static const regex_t *pattern_regex(struct json_schema *schema, yyjson_val *text)
+{
+    struct json_pattern *pattern = schema->patterns;
+
+    while (pattern != NULL && pattern->text != text) {
+        pattern = pattern->next;
+    }
+    if (pattern == NULL) {
+        char *posix = pattern_for_posix(yyjson_get_str(text));
+        const char *odd;
+
+        pattern = mem_zero(sizeof(*pattern));
+        *pattern = (struct json_pattern){.text = text, .next = schema->patterns};
+        schema->patterns = pattern;
+        if (pattern_compile(posix, REG_NOSUB, &pattern->regex, &odd) == 0) {
+            pattern->is_compiled = odd == NULL;
+            if (odd != NULL) {
+                regfree(&pattern->regex);
+            }
+        }
+        free(posix);
+    }
+    return pattern->is_compiled ? &pattern->regex : NULL;
+}
+
+static enum verdict check_pattern(struct check *check, const struct rule *rule, yyjson_val *value)
+{
+    static _Thread_local locale_t utf8; /* in the program's locale, a dot would match one byte */
+    regmatch_t whole = {.rm_eo = (regoff_t)yyjson_get_len(value)};
+    const regex_t *regex;
+    locale_t before;
+    bool matches;
+
+    utf8 = utf8 != NULL ? utf8 : newlocale(LC_CTYPE_MASK, "C.UTF-8", NULL);
+    if (utf8 == NULL || !yyjson_is_str(rule->says)) {
+        return check_nothing(check, rule, value);
+    }
+    before = uselocale(utf8);
+    regex = pattern_regex(check->schema, rule->says);
+    matches = regex != NULL && regexec(regex, yyjson_get_str(value), 1, &whole, REG_STARTEND) == 0;
+    uselocale(before);
+    if (regex == NULL) {
+        return check_nothing(check, rule, value);
+    }
+    return matches ? FITS : refuse_by(check, rule, "doesn't match");
+}
+
 /* ---- objects and lists ---- */
+
+static enum verdict check_unique(struct check *check, const struct rule *rule, yyjson_val *list)
+{
+    yyjson_arr_iter items = yyjson_arr_iter_with(yyjson_is_true(rule->says) ? list : NULL);
+
+    for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
+        yyjson_arr_iter later = items;
+
+        for (yyjson_val *other; (other = yyjson_arr_iter_next(&later)) != NULL;) {
+            if (values_are_equal(item, other)) {
+                return refuse_by(check, rule, "has an item twice");
+            }
+        }
+    }
+    return FITS;
+}
 
 static enum verdict check_required(struct check *check, const struct rule *rule, yyjson_val *object)
 {
@@ -403,9 +519,9 @@ static const struct {
     {"maxItems", YYJSON_TYPE_ARR, check_bound},
     {"minProperties", YYJSON_TYPE_OBJ, check_bound},
     {"maxProperties", YYJSON_TYPE_OBJ, check_bound},
-    {"multipleOf", YYJSON_TYPE_NUM, check_nothing},
-    {"pattern", YYJSON_TYPE_STR, check_nothing},
-    {"uniqueItems", YYJSON_TYPE_ARR, check_nothing},
+    {"multipleOf", YYJSON_TYPE_NUM, check_multiple},
+    {"pattern", YYJSON_TYPE_STR, check_pattern},
+    {"uniqueItems", YYJSON_TYPE_ARR, check_unique},
     {"contains", YYJSON_TYPE_ARR, check_nothing},
     {"unevaluatedItems", YYJSON_TYPE_ARR, check_nothing},
     {"patternProperties", YYJSON_TYPE_OBJ, check_nothing},
@@ -472,10 +588,9 @@ static enum verdict check_part(struct check *check, yyjson_val *part, yyjson_val
     return verdict;
 }
 
-bool json_schema_check(const struct json_schema *schema, const char *json, size_t size,
-                       const char **unchecked_out, struct err *err)
+bool json_schema_check(struct json_schema *schema, const char *json, size_t size, struct err *err)
 {
-    struct check check = {.file = &schema->files[schema->count - 1], .err = err};
+    struct check check = {.schema = schema, .file = &schema->files[schema->count - 1], .err = err};
     yyjson_doc *doc;
     enum verdict verdict;
 
@@ -498,9 +613,12 @@ bool json_schema_check(const struct json_schema *schema, const char *json, size_
     if (verdict == REFUSED) {
         return json_trail_tell(&check.trail, err);
     }
-    *unchecked_out = verdict == UNSURE ? check.unchecked : NULL;
     if (check.file->doc == NULL) {
-        *unchecked_out = "text, which isn't JSON,";
+        return err_set(err, ERR_CONTENT, 0, "can't be checked, since the schema isn't JSON");
     }
-    return true;
+    return verdict == FITS ||
+           err_set(err, ERR_CONTENT, 0,
+                   "the schema has a \"%s\" that Oncesink can't check. Check that in the SQL, and "
+                   "register the schema without it",
+                   check.unchecked);
 }

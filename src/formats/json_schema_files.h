@@ -4,6 +4,7 @@
 
 #include "formats/json_schema.h"
 
+#include <regex.h>
 #include <yyjson.h>
 
 struct json_file {
@@ -13,7 +14,16 @@ struct json_file {
     size_t count;
 };
 
+/* A keyword `pattern`. It is compiled when the first value needs it. */
+struct json_pattern {
+    yyjson_val *text;
+    bool is_compiled; /* false: POSIX can't express it */
+    regex_t regex;
+    struct json_pattern *next;
+};
+
 struct json_schema {
+    struct json_pattern *patterns;
     struct json_file *files; /* the last one is the schema itself */
     size_t count;
 };

@@ -54,8 +54,8 @@ static size_t copy_plain(char *to, const uint8_t *bytes, size_t size)
 }
 
 /* Puts what isn't plain at the beginning, and returns its size: a byte with an escape, or a run of
- * letters that aren't ASCII. */
-static size_t put_special(struct buffer *writer, const uint8_t *bytes, size_t size)
+ * letters that aren't ASCII. With `is_valid`, a byte that isn't UTF-8 stays, and clears that. */
+static size_t put_special(struct buffer *writer, const uint8_t *bytes, size_t size, bool *is_valid)
 {
     static const char SHORT[] = {['\b'] = 'b', ['\t'] = 't',  ['\n'] = 'n', ['\f'] = 'f',
                                  ['\r'] = 'r', ['\"'] = '\"', ['\\'] = '\\'};
@@ -75,14 +75,19 @@ static size_t put_special(struct buffer *writer, const uint8_t *bytes, size_t si
     }
     valid = text_valid((const char *)bytes, run);
     buffer_put(writer, bytes, valid);
-    if (valid < run) {
-        buffer_put(writer, "\xEF\xBF\xBD", 3);
-        return valid + 1;
+    if (valid == run) {
+        return run;
     }
-    return run;
+    if (is_valid == NULL) {
+        buffer_put(writer, "\xEF\xBF\xBD", 3);
+    } else {
+        buffer_put(writer, bytes + valid, 1);
+        *is_valid = false;
+    }
+    return valid + 1;
 }
 
-void json_put_string(struct buffer *writer, const void *bytes, size_t size)
+static inline void put_string(struct buffer *writer, const void *bytes, size_t size, bool *is_valid)
 {
     const uint8_t *at = bytes;
 
@@ -93,12 +98,25 @@ void json_put_string(struct buffer *writer, const void *bytes, size_t size)
 
         writer->size += done;
         if (done < size) {
-            done += put_special(writer, at + done, size - done);
+            done += put_special(writer, at + done, size - done, is_valid);
         }
         at += done;
         size -= done;
     }
     buffer_put(writer, "\"", 1);
+}
+
+void json_put_string(struct buffer *writer, const void *bytes, size_t size)
+{
+    put_string(writer, bytes, size, NULL);
+}
+
+bool json_put_exact_string(struct buffer *writer, const void *bytes, size_t size)
+{
+    bool is_valid = true;
+
+    put_string(writer, bytes, size, &is_valid);
+    return is_valid;
 }
 
 void json_put_base64(struct buffer *writer, const void *bytes, size_t size)

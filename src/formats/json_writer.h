@@ -28,6 +28,9 @@ static inline void json_close_brackets(struct buffer *writer, size_t start, cons
 /* In quotes, with escapes. What isn't UTF-8 becomes the letter U+FFFD. */
 void json_put_string(struct buffer *writer, const void *bytes, size_t size);
 
+/* The same, but all bytes stay as they are. Returns false if they aren't UTF-8. */
+bool json_put_exact_string(struct buffer *writer, const void *bytes, size_t size);
+
 /* Puts the digits before `end`, and returns where they begin. */
 char *json_digits(uint64_t number, char *end);
 

@@ -84,12 +84,38 @@ const struct proto_message *proto_named(const struct proto *proto, const char *n
     return found < proto->message_count ? proto->messages[found] : NULL;
 }
 
+const struct proto_message *proto_user_of(const struct proto *proto,
+                                          const struct proto_message *part)
+{
+    for (size_t i = 0; i < proto->file->nested_count; i++) {
+        const struct proto_message *message = proto->file->nested[i];
+
+        for (size_t f = 0; message != part && f < message->count; f++) {
+            if (message->fields[f].message == part) {
+                return message;
+            }
+        }
+    }
+    return NULL;
+}
+
 /* ---- Confluent's indexes ----
  *
  * How many numbers follow, and the numbers: [1, 0] is the first message inside the file's second
  * one. A lone zero stands for [0]. They are zigzag numbers, so those that aren't negative are
  * doubled. Confluent's libraries for C++ and older ones for Python didn't double them: an odd count
  * tells. */
+
+/* True: a serializer that counts the entries of maps means another message by the index. */
+static bool index_has_two_readings(const struct proto_message *parent, size_t index)
+{
+    for (size_t i = 0; parent->maps > 0 && i < index; i++) {
+        if (i + parent->nested[i]->maps_before == index) {
+            return true;
+        }
+    }
+    return false;
+}
 
 const struct proto_message *proto_indexed(const struct proto *proto, const uint8_t **at,
                                           size_t *size)
@@ -108,7 +134,8 @@ const struct proto_message *proto_indexed(const struct proto *proto, const uint8
         uint64_t index = 0;
 
         if ((count > 0 && !proto_take_varint(&in, &index)) ||
-            index >> doubled >= message->nested_count) {
+            index >> doubled >= message->nested_count ||
+            index_has_two_readings(message, index >> doubled)) {
             return NULL;
         }
         message = message->nested[index >> doubled];

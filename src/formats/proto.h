@@ -26,6 +26,7 @@
 
 #include "base/buffer.h"
 #include "base/err.h"
+#include "formats/decoded.h"
 #include "formats/field_type.h"
 #include "formats/schema_file.h"
 
@@ -47,17 +48,22 @@ void proto_imports(const struct schema_file *file, void (*found)(void *arg, cons
  * last file. NULL as name: the last file's first message. NULL: there is none. */
 const struct proto_message *proto_named(const struct proto *proto, const char *name);
 
+/* Another message at the top of the last file that has `part` as a field's type; NULL = none. */
+const struct proto_message *proto_user_of(const struct proto *proto,
+                                          const struct proto_message *part);
+
 /* "shop.Order.Line" */
 const char *proto_name(const struct proto_message *message);
 
 /* Reads which message follows, as Confluent's serializers write it in front of each, and moves *at
- * and *size behind that. NULL: no message of the last file is meant; both stay. */
+ * and *size behind that. NULL: no message of the last file is meant, or one of two
+ * (proto_index_is_unsure); both stay. */
 const struct proto_message *proto_indexed(const struct proto *proto, const uint8_t **at,
                                           size_t *size);
 
 /* The last file is a text in which a `map<…>` stands before a nested message. A compiled schema has
- * a message for the map's entry there, and serializers count it or not. proto_indexed counts what
- * stands in the file, so the compiled schema is the safer one to give it. */
+ * a message for the map's entry there, and serializers count it or not. Only the compiled
+ * schema lets proto_indexed read each index. */
 bool proto_index_is_unsure(const struct proto *proto);
 
 /* Writes the same as proto_indexed reads. The message is one of the last file. */
@@ -66,24 +72,11 @@ void proto_put_index(const struct proto_message *message, struct buffer *datum);
 /* Fills a zero type with what the schema says about the message's JSON. It borrows nothing. */
 void proto_fields(const struct proto_message *message, struct field_type *type);
 
-/* What the JSON lacks of a record, since its producer has another version of the schema. */
-struct proto_losses {
-    size_t count; /* further losses aren't listed */
-    struct proto_loss {
-        enum proto_loss_kind {
-            PROTO_UNKNOWN_FIELD,
-            PROTO_WIDER_INTEGER,  /* only its lower bits count */
-            PROTO_SEVERAL_VALUES, /* of a field that isn't repeated, or of a oneof */
-        } kind;
-        const struct proto_message *message;
-        uint32_t number; /* of the field */
-    } items[16];
-};
-
-/* Appends the message as a JSON object. ERR_CONTENT: the bytes are no such message, or past a limit
- * (decoded.h, proto_types.h); nothing is appended then. `losses` is filled, and may be NULL. */
+/* Appends the message as a JSON object. decoded.h has the `options`. ERR_CONTENT: the bytes are no
+ * such message, have an integer that is wider than its field, or are past a limit (decoded.h,
+ * proto_types.h); nothing is appended then. */
 MUST_CHECK bool proto_decode(const struct proto_message *message, const void *datum, size_t size,
-                             struct buffer *json, struct proto_losses *losses, struct err *err);
+                             unsigned options, struct buffer *json, struct err *err);
 
 /* Appends the message's bytes, fields by number as Google's serializers do. null is the same as no
  * field. A bool may be 0 or 1, as SQLite knows no other, and a number may be in quotes.

@@ -10,7 +10,6 @@
  * The limits are looked at after each message and each value of a list. Between two looks the JSON
  * grows by no more than the record's bytes and one message's names and defaults give. */
 #include "formats/json_map.h"
-#include "base/count.h"
 #include "formats/proto_forms.h"
 
 #include "base/mem.h"
@@ -37,7 +36,7 @@ struct decoder {
     size_t size_max; /* of `json`; less while put_parts holds copies */
     size_t steps, steps_max;
     struct json_map_keys keys;
-    struct proto_losses *losses; /* NULL = nobody asks */
+    unsigned options;
 };
 
 static bool put_message(struct decoder *decoder, const struct proto_message *message,
@@ -59,25 +58,8 @@ static bool other_type(const struct decoder *decoder, const struct proto_message
                    field->name, message->name);
 }
 
-static void note_loss(const struct decoder *decoder, enum proto_loss_kind kind,
-                      const struct proto_message *message, uint32_t number)
-{
-    struct proto_losses *losses = decoder->losses;
-
-    if (losses == NULL || losses->count == COUNT(losses->items)) {
-        return;
-    }
-    for (size_t i = 0; i < losses->count; i++) {
-        if (losses->items[i].message == message && losses->items[i].number == number) {
-            return;
-        }
-    }
-    losses->items[losses->count++] =
-        (struct proto_loss){.kind = kind, .message = message, .number = number};
-}
-
 /* All integers are varints of up to 64 bits, so a producer may widen a field's type. */
-static void check_width(const struct decoder *decoder, const struct proto_message *message,
+static bool check_width(const struct decoder *decoder, const struct proto_message *message,
                         const struct proto_field *field, uint64_t bits)
 {
     bool is_cut = false;
@@ -89,9 +71,11 @@ static void check_width(const struct decoder *decoder, const struct proto_messag
     } else if (field->type == PROTO_BOOL) {
         is_cut = bits > 1;
     }
-    if (is_cut) {
-        note_loss(decoder, PROTO_WIDER_INTEGER, message, field->number);
-    }
+    return !is_cut ||
+           err_set(decoder->err, ERR_CONTENT, 0,
+                   "the field '%s' of %s has a wider integer than its type: give it the "
+                   "producer's type in the schema, such as %s",
+                   field->name, message->name, field->type == PROTO_SINT32 ? "sint64" : "int64");
 }
 
 /* ---- values ---- */
@@ -154,8 +138,12 @@ static bool put_value(struct decoder *decoder, const struct proto_field *field,
         buffer_put(json, bits != 0 ? "true" : "false", bits != 0 ? 4 : 5);
         return true;
     case PROTO_STRING:
-        json_put_string(json, value->contents, bits);
-        return true;
+        return json_put_exact_string(json, value->contents, bits) ||
+               (decoder->options & DECODED_KEEPS_BYTES) ||
+               err_set(decoder->err, ERR_CONTENT, 0,
+                       "the field '%s' isn't UTF-8: if it is no text, give it the type bytes in "
+                       "the schema",
+                       field->name);
     case PROTO_BYTES:
         json_put_base64(json, value->contents, bits);
         return true;
@@ -190,9 +178,9 @@ static bool put_packed(struct decoder *decoder, const struct proto_message *mess
             return err_set(decoder->err, ERR_CONTENT, 0,
                            "the numbers of the field '%s' are damaged", field->name);
         }
-        check_width(decoder, message, field, value.bits);
         buffer_put(decoder->json, ",", 1);
-        if (!put_value(decoder, field, &value, 0) || !within_limits(decoder)) {
+        if (!check_width(decoder, message, field, value.bits) ||
+            !put_value(decoder, field, &value, 0) || !within_limits(decoder)) {
             return false;
         }
     }
@@ -225,10 +213,10 @@ static bool put_entry(struct decoder *decoder, const struct proto_message *entry
             if (value.wire != fields[value.number - 1]->wire) {
                 return other_type(decoder, entry, fields[value.number - 1]);
             }
-            check_width(decoder, entry, fields[value.number - 1], value.bits);
+            if (!check_width(decoder, entry, fields[value.number - 1], value.bits)) {
+                return false;
+            }
             values[value.number - 1] = value;
-        } else {
-            note_loss(decoder, PROTO_UNKNOWN_FIELD, entry, value.number);
         }
     }
     quoted = fields[0]->type == PROTO_STRING;
@@ -330,7 +318,7 @@ static bool choose_member(struct slot *slots, uint32_t oneof, uint32_t member)
 
 /* Notes where each field stands. */
 static bool find_fields(struct decoder *decoder, const struct proto_message *message,
-                        struct proto_bytes in, struct slot *slots)
+                        struct proto_bytes in, struct slot *slots, bool *has_unknown)
 {
     struct slot unknown; /* fields of a newer schema */
 
@@ -358,12 +346,16 @@ static bool find_fields(struct decoder *decoder, const struct proto_message *mes
             }
             slot->several = slot->from != NULL;
             slot->from = slot->several ? slot->from : from;
-            if ((field->oneof != PROTO_NONE && choose_member(slots, field->oneof, found)) ||
-                (slot->several && !field->repeated)) {
-                note_loss(decoder, PROTO_SEVERAL_VALUES, message, number);
+            if (((field->oneof != PROTO_NONE && choose_member(slots, field->oneof, found)) ||
+                 (slot->several && !field->repeated)) &&
+                !(decoder->options & DECODED_MERGES)) {
+                return err_set(decoder->err, ERR_CONTENT, 0,
+                               "the field '%s' of %s has a further value: in the schema, %s",
+                               field->name, message->name,
+                               slot->several ? "make it repeated" : "take it out of its oneof");
             }
         } else {
-            note_loss(decoder, PROTO_UNKNOWN_FIELD, message, number);
+            *has_unknown = true;
         }
         slot->last.number = number;
         slot->last.wire = wire;
@@ -375,8 +367,9 @@ static bool find_fields(struct decoder *decoder, const struct proto_message *mes
             }
             return proto_refuse_bytes(message, decoder->err);
         }
-        if (wire == PROTO_VARINT && field != NULL) {
-            check_width(decoder, message, field, slot->last.bits);
+        if (wire == PROTO_VARINT && field != NULL &&
+            !check_width(decoder, message, field, slot->last.bits)) {
+            return false;
         }
         slot->to = in.at;
     }
@@ -451,6 +444,24 @@ static bool put_bare(struct decoder *decoder, const struct proto_message *messag
     return true;
 }
 
+/* find_fields has seen that the bytes are fields. */
+static void put_unknown(struct decoder *decoder, const struct proto_message *message,
+                        struct proto_bytes in)
+{
+    struct buffer unknown = {0};
+    struct proto_value value;
+
+    for (const uint8_t *from = in.at; in.at < in.end && proto_take_value(&in, &value);
+         from = in.at) {
+        if (proto_numbers_find(&message->by_number, value.number) == PROTO_NONE) {
+            buffer_put(&unknown, from, (size_t)(in.at - from));
+        }
+    }
+    buffer_put(decoder->json, ",\"@unknown\":", strlen(",\"@unknown\":"));
+    json_put_base64(decoder->json, unknown.at, unknown.size);
+    buffer_deinit(&unknown);
+}
+
 /* Finds the fields, and writes them with `put`. */
 static bool with_slots(struct decoder *decoder, const struct proto_message *message,
                        struct proto_bytes in, unsigned depth,
@@ -460,18 +471,22 @@ static bool with_slots(struct decoder *decoder, const struct proto_message *mess
     bool fits = message->count <= SLOTS - decoder->used;
     struct slot *slots =
         fits ? decoder->slots + decoder->used : mem_grow(NULL, message->count, sizeof(*slots));
+    bool has_unknown = false;
     bool ok;
 
     decoder->used += fits ? message->count : 0;
     decoder->steps += message->count;
-    ok = find_fields(decoder, message, in, slots) && put(decoder, message, slots, depth) &&
-         within_limits(decoder);
+    ok = find_fields(decoder, message, in, slots, &has_unknown) &&
+         put(decoder, message, slots, depth);
+    if (ok && has_unknown && put == put_fields && (decoder->options & DECODED_KEEPS_UNKNOWN)) {
+        put_unknown(decoder, message, in);
+    }
     if (fits) {
         decoder->used -= message->count;
     } else {
         free(slots);
     }
-    return ok;
+    return ok && within_limits(decoder);
 }
 
 /* Any message, with the name of its type before it. If the schema hasn't got that type, its
@@ -539,7 +554,7 @@ static bool put_message(struct decoder *decoder, const struct proto_message *mes
 }
 
 bool proto_decode(const struct proto_message *message, const void *datum, size_t size,
-                  struct buffer *json, struct proto_losses *losses, struct err *err)
+                  unsigned options, struct buffer *json, struct err *err)
 {
     struct slot slots[SLOTS]; /* clearing them would cost as much as half a record */
     const size_t start = json->size;
@@ -549,14 +564,11 @@ bool proto_decode(const struct proto_message *message, const void *datum, size_t
         .slots = slots,
         .size_max = start + decoded_bytes_max(size),
         .steps_max = proto_steps_max(size),
-        .losses = losses,
+        .options = options,
     };
     const struct proto_value all = {.contents = datum, .bits = size};
     bool ok;
 
-    if (losses != NULL) {
-        losses->count = 0;
-    }
     ok = put_message(&decoder, message, proto_contents(&all), 1);
     json_map_deinit(&decoder.keys);
     if (!ok) {

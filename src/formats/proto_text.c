@@ -109,7 +109,7 @@ static bool read_map(struct proto_tokens *tokens, struct proto_message *message,
     }
     entry = proto_add_message(tokens->proto, message, field->name, false);
     entry->map_entry = true;
-    message->has_map = true;
+    message->maps++;
     proto_add_field(tokens->proto, entry, &key);
     proto_add_field(tokens->proto, entry, &value);
     field->type = PROTO_MESSAGE;

@@ -77,7 +77,8 @@ struct proto_message *proto_add_message(struct proto *proto, struct proto_messag
             one_more(parent->nested, parent->nested_count, sizeof(struct proto_message *));
         message->index = parent->nested_count;
         parent->nested[parent->nested_count++] = message;
-        if (parent->has_map) {
+        message->maps_before = parent->maps;
+        if (parent->maps > 0) {
             while (parent->parent != NULL) {
                 parent = parent->parent;
             }

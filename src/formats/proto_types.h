@@ -119,7 +119,8 @@ struct proto_message {
     struct proto_field *fields;
     size_t count;
     bool map_entry;
-    bool has_map;         /* a `map<…>` was read in it */
+    size_t maps;          /* so many `map<…>` were read in it */
+    size_t maps_before;   /* of its parent */
     bool is_index_unsure; /* of a file's top: proto_index_is_unsure */
 
     enum proto_form form;

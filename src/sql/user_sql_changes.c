@@ -10,6 +10,8 @@
 #include "sql/user_sql_internal.h"
 
 #include "base/mem.h"
+#include "base/text.h"
+#include "sql/json_path.h"
 #include "table/change/change.h"
 #include "table/change/change_order.h"
 #include "table/value/logical_type.h"
@@ -230,7 +232,8 @@ static int changes_rowid(sqlite3_vtab_cursor *base, sqlite3_int64 *row_out)
 
 /* ---- functions ---- */
 
-/* The field as text: without its quotes, or as JSON writes it. */
+/* The field as text: without its quotes, or as JSON writes it. A name that no field has may be
+ * a path, as $.total.amount is. */
 static void give_field(sqlite3_context *context, yyjson_val *object, sqlite3_value *name)
 {
     const char *at = (const char *)sqlite3_value_text(name);
@@ -239,6 +242,17 @@ static void give_field(sqlite3_context *context, yyjson_val *object, sqlite3_val
     size_t size;
     char *text;
 
+    if (value == NULL && at != NULL && at[0] == '$' && (at[1] == '.' || at[1] == '[')) {
+        const struct json_path path =
+            json_path_follow(&(struct json_reader){.root = object}, at, false);
+
+        if (path.mistake != NULL) {
+            text = mem_print("field(): the path '%s' has a mistake near '%s'", at, path.mistake);
+            sqlite3_result_error(context, text, -1);
+            free(text);
+        }
+        value = path.value;
+    }
     if (value == NULL || yyjson_is_null(value)) {
         return;
     }
@@ -257,11 +271,13 @@ static void field_function(sqlite3_context *context, int argc, sqlite3_value **a
 {
     const struct user_sql *sql = sqlite3_user_data(context);
     const char *text = (const char *)sqlite3_value_text(argv[0]);
+    const int64_t size = sqlite3_value_bytes(argv[0]);
+    const size_t mark = text == NULL ? 0 : text_mark(text, (size_t)size);
     yyjson_val *object;
     yyjson_doc *odd;
 
     (void)argc;
-    if (text == NULL || text[strspn(text, " \t\r\n")] != '{') {
+    if (text == NULL || text[mark + strspn(text + mark, " \t\r\n")] != '{') {
         return; /* a plain key: the text parsed last is needed again */
     }
     object = user_sql_json_root(sql->json, argv[0]);
@@ -269,7 +285,7 @@ static void field_function(sqlite3_context *context, int argc, sqlite3_value **a
         give_field(context, object, argv[1]);
         return;
     }
-    odd = change_json_read((struct bytes){.at = text, .size = sqlite3_value_bytes(argv[0])});
+    odd = change_json_read((struct bytes){.at = text + mark, .size = size - (int64_t)mark});
     give_field(context, yyjson_doc_get_root(odd), argv[1]);
     yyjson_doc_free(odd);
 }

@@ -112,7 +112,7 @@ int main(int argc, char **argv)
 
                 if (decoding != 0) {
                     buffer_reset(&json);
-                    must(avro_decode(avro, record->at, record->size, NULL, &json, &err), &err);
+                    must(avro_decode(avro, record->at, record->size, 0, NULL, &json, &err), &err);
                 } else {
                     buffer_reset(record);
                     must(avro_encode(avro, orders[i], strlen(orders[i]), NULL, record, &err), &err);

@@ -89,7 +89,7 @@ int main(int argc, char **argv)
 
                 if (decoding != 0) {
                     buffer_reset(&json);
-                    must(proto_decode(order, record->at, record->size, &json, NULL, &err), &err);
+                    must(proto_decode(order, record->at, record->size, 0, &json, &err), &err);
                 } else {
                     buffer_reset(record);
                     must(proto_encode(order, orders[i], strlen(orders[i]), record, &err), &err);

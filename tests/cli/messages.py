@@ -20,7 +20,7 @@ UNLISTED = {
         "replacing the producer", "with a new producer", "fatal for this handle", "a replica is slow",
         "the ledger wins", "carries no mark", "takes its partitions over again", "fetching it again",
         "no fresh consumer", "the estimator starts over", "refuse records in lz4",
-        "that the ledger has kept", "need no registry", "the job goes on, and tries again",
+        "need no registry", "the job goes on, and tries again",
     ],
     "asks nothing: the job is ending, and its next start goes on": [
         "may lack the last offsets", "stop could not be noted", "whoever has the partitions next",
@@ -36,7 +36,7 @@ UNLISTED = {
         "the first batch of this new ledger", "gives them a cap", "reads what it writes",
     ],
     "has its whole fix: what to write in the SQL or the sample": [
-        "Write an ordinary space", "finds nothing", "U+0000", "has no such field",
+        "finds nothing", "U+0000", "has no such field",
     ],
 }
 
@@ -74,7 +74,7 @@ SHARED = {
     "records ... take each other's place": 2, "may differ from its source now": 2,
     "a null became the default of the column": 2, "nothing tells whether this is the newest ledger": 2,
     "a recovery would then stop": 2, "both read the records between": 3,
-    "Oncesink carries out no rules": 2, "with a new producer": 3, "the service manager": 3,
+    "with a new producer": 3, "the service manager": 3,
     "has no effect": 5, "should be below": 2, "the first batch of this new ledger": 2,
     "has ..., which belongs to the value": 2, "U+0000": 2,
 }

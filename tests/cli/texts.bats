@@ -60,11 +60,60 @@ saved_as() {
     # SQLite accepts it as a part of a name.
     printf 'CREATE TABLE x (id\u00a0INTEGER);\nINSERT INTO x SELECT 1 FROM batch;' >p.sql
     run_it --try
-    [[ $status -eq 0 && $complaints == *"warning: "*"p.sql:1: this statement has a non-breaking space"* ]]
+    [[ $status -eq 78 && $complaints == *"p.sql:1: this statement has a non-breaking space"* ]]
     # Within quotes it belongs to the text.
     printf "INSERT INTO output (value) SELECT '\u00a0' || value FROM batch;" >p.sql
     run_it --try
     [[ $status -eq 0 && $complaints != *"breaking space"* ]]
+}
+
+@test "a slip in a schema's file is refused before it gives other values" {
+    echo 'INSERT INTO output (value) SELECT value FROM batch' >p.sql
+    printf '%s\n' '{"payload":"\u0004\u0004\u0001"}' >sample
+    record='{"type":"record","name":"Sale","fields":[{"name":"price","type":%s}]}'
+    for type in '"bytes","logicalType":"decimal","precision":9' '["bytes"],"logicalType":"decimal","precision":9' \
+        '{"type":"bytes","logicalType":"decimal","scale":2}' '{"type":"bytes","logicalType":"decimal","precision":"9"}'; do
+        printf "$record" "$type" >s.avsc
+        run_it --try -X value.format=avro:s.avsc
+        [[ $status -eq 78 && $complaints == *"the decimal price would be read as bytes"* ]]
+    done
+    printf "$record" '{"type":"bytes","logicalType":"decimal","precision":9,"scale":2},"logicalType":"decimal"' >s.avsc
+    run_it --try -X value.format=avro:s.avsc
+    [[ $output == *10.25* ]]
+
+    money='message Money { int64 units = 1; }' order='message Order { string shop = 1; Money tip = 2; }'
+    printf '%s\n' '{"payload":"\n\u0004Oslo"}' >sample
+    echo "$money $order" >s.proto
+    run_it --try -X value.format=protobuf:s.proto
+    [[ $status -eq 78 && $complaints == *"value.format = protobuf:s.proto#Order" ]]
+    run_it --try -X "value.format=protobuf:s.proto#Order"
+    [[ $output == *Oslo* ]]
+    echo "$order $money" >s.proto
+    run_it --try -X value.format=protobuf:s.proto
+    [[ $output == *Oslo* ]]
+}
+
+@test "a byte order mark is skipped, and a field that isn't UTF-8 is a bad record" {
+    echo 'CREATE TABLE t (id INTEGER PRIMARY KEY, city TEXT)' >p.sql
+    table=(-X output.table=t -X output.table.key=key -X output.table.exclude=note)
+    printf '%s\n' '{"key":"{\"id\":1}","payload":"{\"city\":\"Ghent\"}"}' \
+        '{"key":"\ufeff{\"id\":1}","payload":"\ufeff{\"city\":\"Tartu\",\"note\":\"\\ud83d\"}"}' >sample
+    run_it --try "${table[@]}"
+    [[ $status -eq 0 && ${#lines[@]} -eq 1 && $output == *'{"id":1,"city":"Tartu"}'* ]]
+    printf '{"key":"1","payload":{"city":"M\xfcnster"}}\n' >sample
+    run_it --try "${table[@]}"
+    [[ $status -eq 77 && $complaints == *"city: isn't UTF-8"* ]]
+}
+
+@test "field() follows a path, unless a field has that name" {
+    printf '%s\n' '{"payload":{"a":{"b":19.990},"c":[{"d":"x"}],"$.e":1,"e":2}}' '{"payload":"\ufeff{\"e\":3}"}' >sample
+    echo "INSERT INTO output (value) SELECT printf('%s %s %s %s.', field(value, '\$.a.b'),
+          field(value, '\$.c[0].d'), field(value, '\$.e'), field(value, 'a.b')) FROM batch" >p.sql
+    run_it --try
+    [[ ${lines[0]} == *'"19.990 x 1 ."'* && ${lines[1]} == *'"  3 ."'* ]]
+    echo "INSERT INTO output (value) SELECT field(value, '\$.c[x]') FROM batch" >p.sql
+    run_it --try
+    [[ $status -eq 77 && $complaints == *"has a mistake near '[x]'"* ]]
 }
 
 @test "SQL in Windows-1252 is named with its line, unless only comments are" {

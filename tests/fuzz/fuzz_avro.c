@@ -30,7 +30,8 @@ static void check_json(const struct avro *avro, const char *text, size_t size,
     if (avro_encode_bare(avro, text, size, choices, &datum, &err) &&
         datum.size <= CHECKED_BYTES_MAX) {
         /* A record without fields has no bytes, and leaves the buffer NULL. */
-        bool ok = avro_decode(avro, datum.size > 0 ? datum.at : "", datum.size, NULL, &json, &err);
+        bool ok =
+            avro_decode(avro, datum.size > 0 ? datum.at : "", datum.size, 0, NULL, &json, &err);
 
         assert(ok || is_past_limit(&err));
     }
@@ -57,7 +58,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (avro != NULL && line != NULL) {
         size_t rest = size - schema_size - 1;
 
-        if (avro_decode(avro, line + 1, rest, &choices, &json, &err) &&
+        if (avro_decode(avro, line + 1, rest, 0, &choices, &json, &err) &&
             json.size <= CHECKED_BYTES_MAX) {
             yyjson_doc *doc = yyjson_read(json.at, json.size, 0);
 

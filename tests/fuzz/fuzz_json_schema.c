@@ -19,10 +19,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     yyjson_doc *doc = yyjson_read((const char *)data, size, 0);
     struct json_schema *schema = json_schema_new(files, 2);
     struct field_type type = {0};
-    const char *unchecked;
     struct err err;
 
-    (void)!json_schema_check(schema, (const char *)data, first, &unchecked, &err);
+    (void)!json_schema_check(schema, (const char *)data, first, &err);
     json_schema_fields(schema, &type);
     json_schema_free(schema);
     field_check(&type);

@@ -36,7 +36,7 @@ static bool decode(const struct proto_message *message, const void *bytes, size_
                    struct buffer *json)
 {
     struct err err = {0};
-    bool ok = proto_decode(message, bytes, size, json, NULL, &err);
+    bool ok = proto_decode(message, bytes, size, DECODED_MERGES, json, &err);
 
     assert(ok || (err.kind == ERR_CONTENT && strlen(err.text) > 10 && json->size == 0));
     assert(json->size <= decoded_bytes_max(size));

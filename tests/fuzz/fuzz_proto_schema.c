@@ -32,8 +32,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         proto_fields(message, &type);
         field_check(&type);
         /* The schema itself is a record as good as any other. */
-        if (!proto_decode(message, "", 0, &out, NULL, &err) ||
-            !proto_decode(message, data, size, &out, NULL, &err)) {
+        if (!proto_decode(message, "", 0, 0, &out, &err) ||
+            !proto_decode(message, data, size, 0, &out, &err)) {
             assert(err.kind == ERR_CONTENT);
         }
         assert(out.size <= decoded_bytes_max(0) + decoded_bytes_max(size));

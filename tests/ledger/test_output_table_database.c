@@ -158,7 +158,7 @@ static void one_odd_string_costs_no_other_field(void **state)
                         "{\"table\":\"db.t\",\"is\":{\"a\":\"😀 \\\\ud83d\"}}\n"
                         "{\"table\":\"db.t\",\"is\":{\"a\":\"1\"}}\n");
     fill_ledger(&(struct table){"b TEXT", "'b', hex(b)", "b"}, INPUTS, answer, sizeof(answer));
-    assert_says(answer, "\"6772FC6E20EDB880\"");
+    assert_says(answer, "b: isn't UTF-8");
 }
 
 /* ---- what only a database has ---- */

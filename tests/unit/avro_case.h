@@ -56,7 +56,7 @@ static inline char *avro_case_decode(const char *schema, const char *hex)
 
         bytes[i] = (uint8_t)strtoul(digits, NULL, 16);
     }
-    if (avro_decode(avro, bytes, size, NULL, &json, &err)) {
+    if (avro_decode(avro, bytes, size, 0, NULL, &json, &err)) {
         answer = mem_print("%.*s", (int)json.size, json.at);
     } else {
         assert_int_equal(err.kind, ERR_CONTENT);

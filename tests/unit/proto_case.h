@@ -52,7 +52,7 @@ static inline void assert_decoded(const struct proto_message *message, const voi
     char *copy = malloc(size > 0 ? size : 1); /* a sanitizer sees a byte too much */
 
     memcpy(copy, bytes, size);
-    if (!proto_decode(message, copy, size, &json, NULL, &err)) {
+    if (!proto_decode(message, copy, size, DECODED_MERGES, &json, &err)) {
         fail_msg("%s", err.text);
     }
     buffer_put(&json, "", 1);

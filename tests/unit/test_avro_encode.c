@@ -203,7 +203,7 @@ static void assert_type_is_kept(const char *schema, const char *bytes, size_t si
     struct buffer datum = {0};
     struct err err;
 
-    assert_true(avro_decode(avro, bytes, size, &choices, &json, &err));
+    assert_true(avro_decode(avro, bytes, size, 0, &choices, &json, &err));
     assert_true(avro_encode(avro, json.at, json.size, &choices, &datum, &err));
     assert_int_equal(datum.size, size);
     assert_memory_equal(datum.at, bytes, size);

@@ -16,7 +16,7 @@ static void a_schema_refers_to_types_of_files_before_it(void **state)
 
     (void)state;
     assert_non_null(avro);
-    assert_true(avro_decode(avro, "\2a\2\2b", 5, NULL, &json, &err));
+    assert_true(avro_decode(avro, "\2a\2\2b", 5, 0, NULL, &json, &err));
     buffer_put(&json, "", 1);
     assert_string_equal(json.at, "{\"to\":{\"city\":\"a\"},\"from\":{\"city\":\"b\"}}");
     buffer_deinit(&json);

@@ -113,18 +113,16 @@ static void references_are_followed_in_the_file_that_has_them(void **state)
         "{a:text,b:{x:boolean},c:boolean,d:int64,e:float64,f:[any]}!");
 }
 
-/* "" if the value fits; the keyword after "? " if that isn't sure; else the error. */
+/* "" if the value fits; else the error. */
 static void assert_check(const char *text, const char *value, const char *wanted)
 {
     char *texts[] = {field_case_json(text), field_case_json(value), field_case_json(wanted)};
     const struct schema_file file = {"", texts[0], strlen(texts[0])};
     struct json_schema *schema = json_schema_new(&file, 1);
-    const char *unchecked = NULL;
     struct err err = {0};
 
-    if (json_schema_check(schema, texts[1], strlen(texts[1]), &unchecked, &err)) {
-        snprintf(err.text, sizeof(err.text), "%s%s", unchecked == NULL ? "" : "? ",
-                 unchecked == NULL ? "" : unchecked);
+    if (json_schema_check(schema, texts[1], strlen(texts[1]), &err)) {
+        err.text[0] = '\0';
     }
     if (wanted[0] == '\0' ? err.text[0] != '\0'
                           : strncmp(err.text, texts[2], strlen(wanted)) != 0) {
@@ -175,14 +173,30 @@ static void a_value_is_checked_by_each_keyword(void **state)
     }
 }
 
-static void a_keyword_that_is_not_checked_is_named_and_refuses_nothing(void **state)
+static void a_value_that_cannot_be_checked_is_refused(void **state)
 {
     (void)state;
-    assert_check("{'not':{'pattern':'a'}}", "'b'", "? pattern");
-    assert_check("{'oneOf':[{'pattern':'a'},{'pattern':'b'}]}", "'b'", "? pattern");
+    assert_check("{'not':{'contains':{}}}", "[1]", "the schema has a 'contains' that");
+    assert_check("{'anyOf':[{'contains':{}},{'type':'array'}]}", "[1]", "");
     assert_check("{'additionalProperties':false,'patternProperties':{'a':{}}}", "{'a':1}",
-                 "? patternProperties");
-    assert_check("{'$ref':'other.json'}", "1", "? $ref");
+                 "the schema has a 'patternProperties' that");
+    assert_check("{'$ref':'other.json'}", "1", "the schema has a '$ref' that");
+    assert_check("{'pattern':'a(?=b)'}", "'ab'", "the schema has a 'pattern' that");
+}
+
+static void patterns_multiples_and_unique_items_are_checked(void **state)
+{
+    static const char MAIL[] = "{'pattern':'^(?:[a-c\\\\-\\\\.\\\\d\\\\s]+)@.\\\\.de$'}";
+
+    (void)state;
+    assert_check(MAIL, "'a-b. 7@ü.de'", "");
+    assert_check(MAIL, "'a,b@x.de'", "doesn");
+    assert_check("{'oneOf':[{'pattern':'a'},{'pattern':'b'}]}", "'b'", "");
+    assert_check("{'multipleOf':0.01}", "19.99", "");
+    assert_check("{'multipleOf':0.01}", "19.991", "is no such multiple");
+    assert_check("{'multipleOf':2}", "9007199254740993", "is no such multiple");
+    assert_check("{'uniqueItems':true}", "[1,'1',[1]]", "");
+    assert_check("{'uniqueItems':true}", "[1,2,1.0]", "has an item twice");
 }
 
 static void a_check_has_limits(void **state)
@@ -206,7 +220,8 @@ int main(void)
         cmocka_unit_test(the_fields_of_connect_have_their_meaning_and_order),
         cmocka_unit_test(references_are_followed_in_the_file_that_has_them),
         cmocka_unit_test(a_value_is_checked_by_each_keyword),
-        cmocka_unit_test(a_keyword_that_is_not_checked_is_named_and_refuses_nothing),
+        cmocka_unit_test(a_value_that_cannot_be_checked_is_refused),
+        cmocka_unit_test(patterns_multiples_and_unique_items_are_checked),
         cmocka_unit_test(a_check_has_limits),
     };
 

@@ -172,7 +172,7 @@ static void assert_refused(const struct proto_message *message, const char *byte
 
     memcpy(copy, bytes, size);
     buffer_put(&json, "[", 1);
-    assert_false(proto_decode(message, copy, size, &json, NULL, &err));
+    assert_false(proto_decode(message, copy, size, 0, &json, &err));
     assert_int_equal(err.kind, ERR_CONTENT);
     assert_string_equal(err.text, reason);
     assert_written(&json, "[", 1);

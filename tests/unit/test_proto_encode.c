@@ -313,7 +313,7 @@ static void any_message_comes_back(void **state)
         buffer_reset(&back);
         put_any_message(&json, message, 0);
         if (!proto_encode(message, json.at, json.size, &datum, &err) ||
-            !proto_decode(message, datum.at, datum.size, &back, NULL, &err)) {
+            !proto_decode(message, datum.at, datum.size, 0, &back, &err)) {
             fail_msg("seed %" PRIu32 ": %s", i, err.text);
         }
         buffer_put(&json, "", 1);

@@ -43,7 +43,8 @@ static void assert_past_limit(struct proto *proto, struct buffer *record, const 
     struct err err = {0};
 
     assert_non_null(proto);
-    assert_false(proto_decode(named(proto, NULL), record->at, record->size, &json, NULL, &err));
+    assert_false(
+        proto_decode(named(proto, NULL), record->at, record->size, DECODED_MERGES, &json, &err));
     assert_int_equal(err.kind, ERR_CONTENT);
     assert_non_null(strstr(err.text, limit));
     assert_true(json.room < 2 * decoded_bytes_max(record->size));
@@ -125,7 +126,7 @@ static void many_oneofs_cost_what_as_many_fields_do(void **state)
     }
     for (int i = 0; i < RECORDS; i++) {
         buffer_reset(&json);
-        assert_true(proto_decode(named(proto, NULL), record.at, record.size, &json, NULL, &err));
+        assert_true(proto_decode(named(proto, NULL), record.at, record.size, 0, &json, &err));
     }
     buffer_put(&json, "", 1);
     assert_encoded(named(proto, NULL), json.at, record.at, record.size);

@@ -248,8 +248,9 @@ static void indexes_say_which_message_follows(void **state)
         size_t size;
     } NONE[] = {{BYTES("")},         {BYTES("\x80")},         {BYTES("\x02")},
                 {BYTES("\x02\x06")}, {BYTES("\x04\x00\x04")}, {BYTES("\x06\x00\x00\x00")}};
-    struct proto *proto = schema("syntax = 'proto3'; message A { map<string, string> tags = 1;"
-                                 "  message B {} message C {} } enum E { X = 0; } message D {}");
+    struct proto *proto =
+        schema("syntax = 'proto3'; message A { message B {}"
+               "  map<string, string> tags = 1; message C {} } enum E { X = 0; } message D {}");
     const uint8_t *at = (const uint8_t *)"\x01\x01";
     size_t size = 2;
 

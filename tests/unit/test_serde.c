@@ -1,7 +1,6 @@
 /* What SQL and tables see of a record: its text, and its type. */
 #include "config_case.h"
 #include "field_case.h"
-#include "support_stderr.h"
 
 #include "job/serde/schema.h"
 #include "job/serde/serde.h"
@@ -141,7 +140,7 @@ static struct translated decoded(struct schema *schema, struct bytes data, const
     struct translated made;
     struct err err;
 
-    assert_true(schema_decode(schema, data, NULL, NULL, &room, &made, &err));
+    assert_true(schema_decode(schema, data, NULL, 0, NULL, &room, &made, &err));
     if (wanted == NULL) {
         assert_int_equal(made.text.size, -1);
     } else {
@@ -167,6 +166,75 @@ static void a_text_without_quotes_is_told_from_json(void **state)
     assert_type(decoded(json, BYTES("\"12\""), "12").type, "text!");
     schema_free(avro);
     schema_free(json);
+}
+
+/* `wanted` is the JSON, or "! " and words of the error. */
+static void assert_read(struct schema *schema, struct bytes data, unsigned options,
+                        const char *wanted)
+{
+    char *json = field_case_json(wanted);
+    struct buffer room = {0};
+    struct translated made;
+    struct err err;
+
+    if (schema_decode(schema, data, NULL, options, NULL, &room, &made, &err)) {
+        assert_text(made.text, json);
+    } else if (wanted[0] != '!' || strstr(err.text, wanted + 2) == NULL) {
+        fail_msg("%s instead of %s", err.text, wanted);
+    }
+    buffer_deinit(&room);
+    free(json);
+}
+
+static void no_part_of_a_protobuf_record_is_cut(void **state)
+{
+    struct schema *schema = schema_of(
+        SCHEMA_PROTOBUF, "syntax = 'proto3'; message A { int32 a = 1; string s = 2; }", "");
+
+    (void)state;
+    assert_read(schema, BYTES("\10\x80\xe4\x97\xd0\x12"), DECODED_MERGES, "! 'a' of A has a wider");
+    assert_read(schema, BYTES("\10\1\10\2"), 0, "! 'a' of A has a further value");
+    assert_read(schema, BYTES("\10\1\10\2"), DECODED_MERGES, "{'a':2,'s':''}");
+    assert_read(schema, BYTES("\30\1\10\7\40\2"), 0, "{'a':7,'s':''}");
+    assert_read(schema, BYTES("\30\1\10\7\40\2"), DECODED_KEEPS_UNKNOWN,
+                "{'a':7,'s':'','@unknown':'GAEgAg=='}");
+    assert_read(schema, BYTES("\22\1\xfc"), 0, "! 's' isn't UTF-8");
+    assert_read(schema, BYTES("\22\1\xfc"), DECODED_KEEPS_BYTES, "{'a':0,'s':'\xfc'}");
+    schema_free(schema);
+}
+
+static void an_index_with_two_readings_is_refused(void **state)
+{
+    struct schema *schema = schema_of(
+        SCHEMA_PROTOBUF, "message A { map<int32, int32> m = 1; message B {} message C {} }", NULL);
+
+    (void)state;
+    assert_read(schema, BYTES("\4\0\0"), 0, "{}");
+    assert_read(schema, BYTES("\4\0\2"), 0, "! may be one of two");
+    schema_free(schema);
+}
+
+static void branches_that_look_alike_are_named(void **state)
+{
+    const unsigned both = DECODED_NAMES_RECORDS | DECODED_NAMES_TEXTS;
+    struct schema *schema = schema_of(
+        SCHEMA_AVRO,
+        "{'type':'array','items':['string','bytes',"
+        "{'type':'record','name':'In','fields':[{'name':'a','type':'int'}]},"
+        "{'type':'record','name':'Out','fields':[{'name':'a','type':'int'}]},"
+        "{'type':'record','name':'Own','fields':[{'name':'b','type':'int'}]},"
+        "{'type':'record','name':'On','fields':[]},{'type':'record','name':'Off','fields':[]}]}",
+        NULL);
+
+    (void)state;
+    assert_read(schema, BYTES("\6\6\2\10\2\12\0"), 0, "[{'a':1},{'b':1},{}]");
+    assert_read(schema, BYTES("\6\6\2\10\2\12\0"), both,
+                "[{'@type':'Out','a':1},{'b':1},{'@type':'On'}]");
+    assert_read(schema, BYTES("\4\0\2A\2\2A\0"), DECODED_NAMES_RECORDS, "['A','QQ==']");
+    assert_read(schema, BYTES("\4\0\2A\2\2A\0"), both, "['A',{'@type':'bytes','value':'QQ=='}]");
+    assert_read(schema, BYTES("\2\0\2\xfc\0"), both, "! isn't UTF-8");
+    assert_read(schema, BYTES("\2\0\2\xfc\0"), DECODED_KEEPS_BYTES, "['\xfc']");
+    schema_free(schema);
 }
 
 static void each_message_has_one_type_that_stays(void **state)
@@ -232,17 +300,14 @@ static void what_was_read_without_quotes_can_be_written(void **state)
     assert_written(SCHEMA_JSON, "{'type':'integer'}", BYTES("123"), BYTES("123"));
 }
 
-static void bytes_that_a_string_loses_get_one_warning(void **state)
+static void a_whole_value_that_is_not_utf8_is_kept_or_refused(void **state)
 {
     struct schema *schema = schema_of(SCHEMA_AVRO, "'string'", NULL);
 
     (void)state;
-    (void)decoded(schema, BYTES("\6\xef\xbf\xbd"), "\xef\xbf\xbd");
-    assert_string_equal(stderr_read(), "");
-    for (int i = 0; i < 2; i++) {
-        (void)decoded(schema, BYTES("\2\xff"), "\xef\xbf\xbd");
-        assert_int_equal(strstr(stderr_read(), "U+FFFD") != NULL, i == 0);
-    }
+    assert_read(schema, BYTES("\6\xef\xbf\xbd"), 0, "\xef\xbf\xbd");
+    assert_read(schema, BYTES("\2\xff"), 0, "! isn't UTF-8");
+    assert_read(schema, BYTES("\2\xff"), DECODED_KEEPS_BYTES, "\xff");
     schema_free(schema);
 }
 
@@ -254,11 +319,13 @@ int main(void)
         cmocka_unit_test(a_null_key_stays_null),
         cmocka_unit_test(a_sample_gets_its_type_and_keeps_its_text),
         cmocka_unit_test(a_text_without_quotes_is_told_from_json),
+        cmocka_unit_test(no_part_of_a_protobuf_record_is_cut),
+        cmocka_unit_test(an_index_with_two_readings_is_refused),
+        cmocka_unit_test(branches_that_look_alike_are_named),
         cmocka_unit_test(each_message_has_one_type_that_stays),
         cmocka_unit_test(bytes_have_a_length_only_without_a_registry),
         cmocka_unit_test(what_was_read_without_quotes_can_be_written),
-        cmocka_unit_test_setup_teardown(bytes_that_a_string_loses_get_one_warning, stderr_set_up,
-                                        stderr_tear_down),
+        cmocka_unit_test(a_whole_value_that_is_not_utf8_is_kept_or_refused),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -352,13 +352,8 @@ bool registry_schema_ask_descriptor(struct registry_schema *schema, const char *
          err->kind == ERR_CONTENT;
     if (answer != NULL && answer_read_descriptor(answer, &bytes)) {
         schema->descriptor = answer;
-    } else if (ok) {
+    } else {
         yyjson_doc_free(answer);
-        log_warning("the schema registry has no descriptor for %s, and its text has a map before "
-                    "a nested message. Messages are counted as in the text, "
-                    "as Confluent's Java client does. If another client sends a nested "
-                    "message as a record, it may be read as its neighbour",
-                    path);
     }
     buffer_deinit(&bytes);
     free(question);

@@ -3,14 +3,12 @@
 #include "job/serde/schema.h"
 
 #include "base/hash.h"
-#include "base/log.h"
 #include "base/mem.h"
 #include "formats/avro.h"
 #include "formats/json_schema.h"
 #include "formats/json_writer.h"
 #include "formats/number.h"
 #include "formats/proto.h"
-#include "table/def/warning.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -38,9 +36,6 @@ struct schema {
     const struct proto_message *message; /* which the settings name; NULL = none */
     bool has_text;                       /* a record may be one text */
     bool has_no_length;     /* Avro: a record is bytes, without their number before them */
-    bool is_warned;         /* of a keyword that isn't checked */
-    bool is_judged;         /* by schema_warn_of_unions */
-    bool has_replaced;      /* bytes that aren't UTF-8, and the log has said so */
     struct field_type type; /* of its records, but for Protobuf: */
     struct message_type *message_types;
     struct branch_type *branch_types; /* NULL = `type` tells all */
@@ -64,6 +59,10 @@ static bool compile(struct schema *schema, const struct schema_file *files, size
             /* Confluent's serializers leave the length of a bare `bytes` out. A schema without
              * `message` is a registry's. */
             schema->has_no_length = message == NULL && avro_is_bytes(schema->avro);
+        }
+        /* A registry's schema can't be corrected, and its producer has followed Avro's rule. */
+        if (schema->avro != NULL && message != NULL && avro_decimal_mistake(schema->avro) != NULL) {
+            return err_set(err, ERR_SETTINGS, 0, "%s", avro_decimal_mistake(schema->avro));
         }
         return schema->avro != NULL;
     case SCHEMA_PROTOBUF:
@@ -128,12 +127,24 @@ void schema_free(struct schema *schema)
     free(schema);
 }
 
+const char *schema_outer_message(const struct schema *schema, const char **first_out)
+{
+    const struct proto_message *outer =
+        schema->message == NULL ? NULL : proto_user_of(schema->proto, schema->message);
+
+    if (outer == NULL) {
+        return NULL;
+    }
+    *first_out = proto_name(schema->message);
+    return proto_name(outer);
+}
+
 /* ---- reading ---- */
 
 /* Takes the quotes off, in place: escapes are longer than what they stand for. */
-static bool unquote(struct translated *made, char *at, struct err *err)
+static bool unquote(struct translated *made, char *at, yyjson_read_flag flags, struct err *err)
 {
-    yyjson_doc *doc = yyjson_read(made->text.at, (size_t)made->text.size, YYJSON_READ_NOFLAG);
+    yyjson_doc *doc = yyjson_read(made->text.at, (size_t)made->text.size, flags);
     yyjson_val *root = yyjson_doc_get_root(doc);
 
     if (yyjson_is_str(root)) {
@@ -170,28 +181,11 @@ static struct avro_choice message_choice(const char *name)
     return (struct avro_choice){.type = hash_bytes(name, strlen(name))};
 }
 
-/* Bytes that fit only by chance may have any numbers, so a message gets only so many warnings. */
-static void warn_of_loss(struct proto_loss loss)
-{
-    enum { WARNINGS_MAX = 64 };
-    static const char *const WHAT[] = {[PROTO_UNKNOWN_FIELD] = "the",
-                                       [PROTO_WIDER_INTEGER] = "a wider integer in the",
-                                       [PROTO_SEVERAL_VALUES] = "a further value in the"};
-    const char *name = proto_name(loss.message);
-
-    warning_say(
-        WARN_UNKNOWN_FIELD, warning_subject(name) + loss.number % WARNINGS_MAX,
-        "a record has %s field number %u, which the job's schema of %s lacks. Tables and SQL "
-        "may not get the whole value. If the producer has a newer schema, give it to the job",
-        WHAT[loss.kind], (unsigned)loss.number, name);
-}
-
 static bool decode_proto(struct schema *schema, struct bytes data, const struct bytes *index,
-                         struct avro_choices *choices, struct buffer *room,
+                         unsigned options, struct avro_choices *choices, struct buffer *room,
                          struct translated *made_out, struct err *err)
 {
     const struct proto_message *message = schema->message;
-    struct proto_losses losses;
     const uint8_t *at = (const uint8_t *)data.at;
     size_t size = (size_t)data.size;
 
@@ -204,34 +198,35 @@ static bool decode_proto(struct schema *schema, struct bytes data, const struct 
         message = proto_indexed(schema->proto, &index_at, &index_size);
     }
     if (message == NULL) {
-        return err_set(err, ERR_CONTENT, 0, "its message isn't one of the schema's");
+        return err_set(err, ERR_CONTENT, 0, "its message isn't one of the schema's%s",
+                       proto_index_is_unsure(schema->proto)
+                           ? ", or may be one of two: serializers number them differently after a "
+                             "map. Define nested messages before the maps"
+                           : "");
     }
     if (choices != NULL) {
         avro_choices_add(choices, message_choice(proto_name(message)));
     }
-    if (!proto_decode(message, at, size, room, &losses, err)) {
+    if (!proto_decode(message, at, size, options, room, err)) {
         return false;
-    }
-    for (size_t i = 0; i < losses.count; i++) {
-        warn_of_loss(losses.items[i]);
     }
     made_out->type = schema_message_type(schema, message);
     made_out->schema_name = proto_name(message);
     return true;
 }
 
-static bool decode_avro(const struct schema *schema, struct bytes data,
+static bool decode_avro(const struct schema *schema, struct bytes data, unsigned options,
                         struct avro_choices *choices, struct buffer *room, struct err *err)
 {
     struct buffer datum = {0};
     bool ok;
 
     if (!schema->has_no_length) {
-        return avro_decode(schema->avro, data.at, (size_t)data.size, choices, room, err);
+        return avro_decode(schema->avro, data.at, (size_t)data.size, options, choices, room, err);
     }
     avro_put_long_number(&datum, data.size);
     buffer_put(&datum, data.at, (size_t)data.size);
-    ok = avro_decode(schema->avro, datum.at, datum.size, choices, room, err);
+    ok = avro_decode(schema->avro, datum.at, datum.size, options, choices, room, err);
     buffer_deinit(&datum);
     return ok;
 }
@@ -255,15 +250,9 @@ static void schema_name_branch(struct schema *schema, struct bytes data, struct 
     }
 }
 
-static bool bytes_have_replacement(struct bytes bytes)
-{
-    return bytes.size > 0 && memchr(bytes.at, 0xef, (size_t)bytes.size) != NULL &&
-           memmem(bytes.at, (size_t)bytes.size, "\xef\xbf\xbd", 3) != NULL;
-}
-
 bool schema_decode(struct schema *schema, struct bytes data, const struct bytes *index,
-                   struct avro_choices *choices, struct buffer *room, struct translated *made_out,
-                   struct err *err)
+                   unsigned options, struct avro_choices *choices, struct buffer *room,
+                   struct translated *made_out, struct err *err)
 {
     struct bytes *text = &made_out->text;
     bool ok = false;
@@ -276,11 +265,11 @@ bool schema_decode(struct schema *schema, struct bytes data, const struct bytes 
         made_out->schema_name = schema->name;
         break;
     case SCHEMA_AVRO:
-        ok = decode_avro(schema, data, choices, room, err);
+        ok = decode_avro(schema, data, options, choices, room, err);
         schema_name_branch(schema, data, made_out);
         break;
     case SCHEMA_PROTOBUF:
-        ok = decode_proto(schema, data, index, choices, room, made_out, err);
+        ok = decode_proto(schema, data, index, options, choices, room, made_out, err);
         break;
     case SCHEMA_NUMBER:
         ok = number_decode(schema->type.kind, data.at, (size_t)data.size, room, err);
@@ -291,13 +280,6 @@ bool schema_decode(struct schema *schema, struct bytes data, const struct bytes 
     }
     if (schema->kind != SCHEMA_JSON) {
         *text = (struct bytes){.at = room->at, .size = (int64_t)room->size};
-        if (!schema->has_replaced && bytes_have_replacement(*text) &&
-            !bytes_have_replacement(data)) {
-            schema->has_replaced = true;
-            warning_say(WARN_INVALID_UTF8, 0,
-                        "a record has a string with bytes that aren't UTF-8, which become U+FFFD. "
-                        "To keep them, give that field the type bytes in the schema");
-        }
     }
     if (schema->has_text && text->size == 4 && memcmp(text->at, "null", 4) == 0) {
         *text = (struct bytes){.size = -1};
@@ -306,24 +288,11 @@ bool schema_decode(struct schema *schema, struct bytes data, const struct bytes 
     if (text->at[0] != '"') {
         return true;
     }
-    return unquote(made_out, room->size > 0 ? room->at : buffer_room(room, (size_t)data.size), err);
-}
-
-static void warn_of_branches(const char *a, const char *b)
-{
-    warning_say(WARN_UNKNOWN_BRANCH, hash_join(warning_subject(a), warning_subject(b)),
-                "a field's union has the branches %s and %s, which can give equal values in a "
-                "table. Only a union that is the whole value names its branch in kafka_schema. To "
-                "tell them apart, let the producer add a field with the type",
-                a, b);
-}
-
-void schema_warn_of_unions(struct schema *schema)
-{
-    if (schema->kind == SCHEMA_AVRO && !schema->is_judged) {
-        schema->is_judged = true;
-        avro_find_alike_branches(schema->avro, warn_of_branches);
-    }
+    return unquote(made_out, room->size > 0 ? room->at : buffer_room(room, (size_t)data.size),
+                   (options & DECODED_KEEPS_BYTES) && schema->kind != SCHEMA_JSON
+                       ? YYJSON_READ_ALLOW_INVALID_UNICODE
+                       : YYJSON_READ_NOFLAG,
+                   err);
 }
 
 struct translated schema_describe(struct schema *schema, struct bytes text)
@@ -355,16 +324,8 @@ struct translated schema_describe(struct schema *schema, struct bytes text)
 static bool put_checked(struct schema *schema, const char *json, size_t size, struct buffer *data,
                         struct err *err)
 {
-    const char *unchecked;
-
-    if (!json_schema_check(schema->json, json, size, &unchecked, err)) {
+    if (!json_schema_check(schema->json, json, size, err)) {
         return false;
-    }
-    if (unchecked != NULL && !schema->is_warned) {
-        log_warning("an output's JSON Schema: its %s isn't checked, so records that break it are "
-                    "written, too; all else is checked",
-                    unchecked);
-        schema->is_warned = true;
     }
     buffer_put(data, json, size);
     return true;

@@ -4,6 +4,7 @@
 
 #include "base/buffer.h"
 #include "base/err.h"
+#include "formats/decoded.h"
 #include "formats/schema_file.h"
 #include "protocol/records.h"
 
@@ -23,17 +24,19 @@ struct schema *schema_new_number(enum field_kind kind);
 void schema_free(struct schema *schema); /* accepts NULL */
 
 /* `index`: where a Protobuf record says which message it is, if not in front of `data` (NULL).
- * `choices`: gets the types that Avro's unions had, for schema_encode; may be NULL.
+ * `choices`: gets the types that Avro's unions had, for schema_encode; may be NULL. `options`:
+ * as in decoded.h.
  *
  * made_out->text is what the pipeline sees: JSON, or the text itself where all of the record is one
  * text. It is in `room`, or a part of `data`. The type lives as long as the schema. ERR_CONTENT:
  * the data don't fit the schema. */
 MUST_CHECK bool schema_decode(struct schema *schema, struct bytes data, const struct bytes *index,
-                              struct avro_choices *choices, struct buffer *room,
+                              unsigned options, struct avro_choices *choices, struct buffer *room,
                               struct translated *made_out, struct err *err);
 
-/* For a schema whose values go to a table: warns if a row may not tell a union's branch. */
-void schema_warn_of_unions(struct schema *schema);
+/* Of a Protobuf file whose message the settings don't name: the first message is a field's type in
+ * this other one, so either may be meant. NULL = there is no such message. */
+const char *schema_outer_message(const struct schema *schema, const char **first_out);
 
 /* `text` is decoded already: gives it the type that schema_decode would. With Protobuf, the
  * settings must have named the message. */

@@ -35,6 +35,7 @@ struct compiled_schema {
 
 struct named_schema {
     struct framing framing;
+    char *id; /* `framing` as text */
     char *topic;
     bool is_key;
     struct schema *schema; /* NULL = it can't be used: */
@@ -46,6 +47,7 @@ struct named_schema {
 void schema_cache_deinit(struct schema_cache *schemas)
 {
     for (size_t i = 0; i < schemas->count; i++) {
+        free(schemas->items[i].id);
         free(schemas->items[i].topic);
         free(schemas->items[i].fault);
     }
@@ -126,8 +128,7 @@ static bool rules_allow_reading(const struct registry_schema *registered, struct
                    "its rule '%s' encodes whole records, and Oncesink carries out no rules", rule);
 }
 
-static bool rules_allow_writing(const struct registry_schema *registered, const char *subject,
-                                struct err *err)
+static bool rules_allow_writing(const struct registry_schema *registered, struct err *err)
 {
     const char *rule = rule_find(registered, (struct rule_wanted){"domainRules", "WRITE", true});
 
@@ -141,12 +142,12 @@ static bool rules_allow_writing(const struct registry_schema *registered, const 
                        rule);
     }
     rule = rule_find(registered, (struct rule_wanted){"domainRules", "WRITE", false});
-    if (rule != NULL) {
-        log_warning("the schema of '%s' has the condition '%s', and Oncesink carries out no rules: "
-                    "records are written without that check",
-                    subject, rule);
-    }
-    return true;
+    return rule == NULL ||
+           err_set(
+               err, ERR_CONTENT, 0,
+               "the latest one has the condition '%s', and Oncesink carries out no rules. Check "
+               "it in the SQL, and register the schema with that rule disabled",
+               rule);
 }
 
 /* ---- by name ---- */
@@ -252,8 +253,8 @@ static const struct registry_schema *lookup_decide(struct lookup *lookup,
         return lookup->told;
     }
     if (lookup->kept != NULL && err->kind == ERR_CONTENT) {
-        log_warning("%s; going on with the schema %s that the ledger has kept", err->text,
-                    lookup->name);
+        log_notice("%s; going on with the schema %s that the ledger has kept", err->text,
+                   lookup->name);
         named->is_final = true;
         return lookup->kept;
     }
@@ -355,7 +356,7 @@ static struct named_schema *schema_cache_find(struct schema_cache *schemas,
 
 bool schema_cache_named(struct schema_cache *schemas, const struct framing *framing,
                         const char *topic, bool is_key, const struct patience *patience,
-                        struct schema **schema_out, struct err *err)
+                        struct schema **schema_out, const char **id_out, struct err *err)
 {
     struct named_schema *found = schema_cache_find(schemas, framing, topic, is_key);
 
@@ -370,6 +371,8 @@ bool schema_cache_named(struct schema_cache *schemas, const struct framing *fram
             free(named.topic);
             return false;
         }
+        named.id = mem_zero(FRAMING_NAME_SIZE);
+        framing_name(framing, named.id);
         schemas->items = mem_grow(schemas->items, schemas->count + 1, sizeof(*schemas->items));
         found = &schemas->items[schemas->count++];
         *found = named;
@@ -379,13 +382,14 @@ bool schema_cache_named(struct schema_cache *schemas, const struct framing *fram
         return false;
     }
     *schema_out = found->schema;
+    *id_out = found->id;
     return found->schema != NULL || err_set(err, ERR_CONTENT, 0, "%s", found->fault);
 }
 
 /* ---- the latest of a subject ---- */
 
-static struct schema *latest_compile(const struct registry_schema *registered, const char *subject,
-                                     uint32_t *id_out, struct err *err)
+static struct schema *latest_compile(const struct registry_schema *registered, uint32_t *id_out,
+                                     struct err *err)
 {
     yyjson_val *id = yyjson_obj_get(registry_schema_answer(registered), "id");
 
@@ -394,8 +398,7 @@ static struct schema *latest_compile(const struct registry_schema *registered, c
         return NULL;
     }
     *id_out = (uint32_t)yyjson_get_uint(id);
-    return rules_allow_writing(registered, subject, err) ? registry_schema_compile(registered, err)
-                                                         : NULL;
+    return rules_allow_writing(registered, err) ? registry_schema_compile(registered, err) : NULL;
 }
 
 bool schema_cache_latest(struct schema_cache *schemas, const char *subject,
@@ -417,10 +420,10 @@ bool schema_cache_latest(struct schema_cache *schemas, const char *subject,
     }
     told = registry_schema_ask(schemas->registry, path, REGISTRY_USUAL, &asking, err);
     if (told != NULL) {
-        schema = latest_compile(told, subject, id_out, err);
+        schema = latest_compile(told, id_out, err);
     } else if (kept != NULL && err->kind == ERR_TEMPORARY) {
         log_notice("%s; going on with its answer of an earlier time to %s", err->text, path);
-        schema = latest_compile(kept, subject, id_out, err);
+        schema = latest_compile(kept, id_out, err);
     }
     if (told != NULL && schema != NULL && !registry_schema_keep(told, path, err)) {
         schema_free(schema);

@@ -21,13 +21,14 @@ void schema_cache_deinit(struct schema_cache *schemas);
 
 /* The schema that the key or the value of a record of `topic` names. `patience` NULL: without
  * asking the registry. Valid until schema_cache_deinit: records borrow its types, so no schema
- * is ever dropped.
+ * is ever dropped. The same holds for *id_out, its id or GUID as text.
  *
  * ERR_CONTENT: there is none, or it can't be used. ERR_TEMPORARY: the registry must be asked.
  * ERR_DECISION: the ledger has kept another schema for this id. Others are registry_ask's. */
 MUST_CHECK bool schema_cache_named(struct schema_cache *schemas, const struct framing *framing,
                                    const char *topic, bool is_key, const struct patience *patience,
-                                   struct schema **schema_out, struct err *err);
+                                   struct schema **schema_out, const char **id_out,
+                                   struct err *err);
 
 /* The latest schema of a subject, fetched now: the caller frees it. *id_out: its id. ERR_DECISION:
  * there is none, or it can't be used, as when a rule of it encrypts fields. */

@@ -40,6 +40,7 @@ struct serde {
     struct registry *registry; /* NULL = no format needs one */
     struct schema_cache schemas;
     struct config_format in[PARTS];
+    unsigned options[PARTS]; /* of decoded.h */
     enum config_output_format out[PARTS];
     struct schema *fixed[PARTS]; /* of all records, from a file or of numbers; else NULL */
     struct buffer rooms[PARTS];
@@ -67,10 +68,50 @@ static bool check_registry(const struct serde *serde, const struct patience *pat
     return err->kind == ERR_TEMPORARY;
 }
 
+/* A table refuses a string that isn't UTF-8 by itself, unless its field is excluded. Stored keys
+ * must keep their form. Unknown fields may be excluded ones. */
+static unsigned options_for(const struct config *config, enum part part)
+{
+    const struct table_settings *table = &config->table;
+
+    if (config->output_table == NULL) {
+        return 0;
+    }
+    if (table->rules != TABLE_RULES_APPEND) {
+        if (part == KEY) {
+            return 0;
+        }
+        return DECODED_KEEPS_BYTES | (table->key == TABLE_KEY_VALUE ? 0 : DECODED_NAMES_RECORDS);
+    }
+    if (part == KEY) {
+        return DECODED_KEEPS_BYTES;
+    }
+    return DECODED_KEEPS_BYTES | DECODED_NAMES_RECORDS | DECODED_NAMES_TEXTS |
+           (table->exclude == NULL && table->include == NULL ? DECODED_KEEPS_UNKNOWN : 0);
+}
+
+static bool serde_load(struct serde *serde, enum part part, struct err *err)
+{
+    const struct config_format *format = &serde->in[part];
+    const char *first;
+    const char *outer;
+
+    serde->fixed[part] = schema_load(format, err);
+    if (serde->fixed[part] == NULL) {
+        return err_wrap(err, "%s.format", PART_NAMES[part]);
+    }
+    outer = format->message != NULL ? NULL : schema_outer_message(serde->fixed[part], &first);
+    return outer == NULL ||
+           err_set(err, ERR_SETTINGS, 0,
+                   "%s.format names no message, and the file's first one, %s, is a part of %s. "
+                   "Name the records' message, %s or else: %s.format = protobuf:%.*s#%s",
+                   PART_NAMES[part], first, outer, first, PART_NAMES[part], format->file_size,
+                   format->file, outer);
+}
+
 bool serde_open(const struct config *config, struct ledger *ledger, struct runtime *runtime,
                 const struct patience *patience, struct serde **serde_out, struct err *err)
 {
-    static const char *const SETTINGS[] = {[KEY] = "key.format", [VALUE] = "value.format"};
     struct serde *serde = mem_zero(sizeof(*serde));
     bool ok = config_format_read(config->key_format, &serde->in[KEY]) &&
               config_format_read(config->value_format, &serde->in[VALUE]);
@@ -82,11 +123,11 @@ bool serde_open(const struct config *config, struct ledger *ledger, struct runti
     serde->out[VALUE] = config->output_value_format;
     for (enum part part = KEY; ok && part < PARTS; part++) {
         is_plain &= serde->in[part].kind == FORMAT_PLAIN && serde->out[part] == OUTPUT_PLAIN;
+        serde->options[part] = options_for(config, part);
         if (serde->in[part].kind == FORMAT_NUMBER) {
             serde->fixed[part] = schema_new_number(serde->in[part].number);
         } else if (serde->in[part].file != NULL) {
-            serde->fixed[part] = schema_load(&serde->in[part], err);
-            ok = serde->fixed[part] != NULL || err_wrap(err, "%s", SETTINGS[part]);
+            ok = serde_load(serde, part, err);
         }
     }
     if (ok && config_format_asks_registry(config)) {
@@ -140,22 +181,13 @@ static bool find_header(struct bytes headers, const char *name, struct bytes *va
     return value_out->size > 0;
 }
 
-static bool decode_part(struct serde *serde, struct schema *schema, enum part part,
-                        struct bytes raw, const struct bytes *index, struct translated *made_out,
-                        struct err *err)
-{
-    if (serde->fills_tables) {
-        schema_warn_of_unions(schema);
-    }
-    return schema_decode(schema, raw, index, serde->noted, &serde->rooms[part], made_out, err);
-}
-
 /* Its schema is named by a header, or in front of it. */
 static bool read_framed(struct serde *serde, const struct input_record *record, const char *topic,
                         enum part part, struct bytes raw, const struct patience *patience,
                         struct translated *made_out, struct err *err)
 {
     struct schema *schema;
+    const char *id;
     struct framing framing;
     struct bytes header;
     struct bytes index;
@@ -167,7 +199,7 @@ static bool read_framed(struct serde *serde, const struct input_record *record, 
         return err_set(err, ERR_CONTENT, 0,
                        "doesn't begin with the id of a schema, as records of a schema registry do");
     }
-    if (!schema_cache_named(&serde->schemas, &framing, topic, part == KEY, patience, &schema,
+    if (!schema_cache_named(&serde->schemas, &framing, topic, part == KEY, patience, &schema, &id,
                             err)) {
         return false;
     }
@@ -177,7 +209,16 @@ static bool read_framed(struct serde *serde, const struct input_record *record, 
     } else {
         raw = (struct bytes){.at = raw.at + framing.size, .size = raw.size - (int64_t)framing.size};
     }
-    return decode_part(serde, schema, part, raw, has_header ? &index : NULL, made_out, err);
+    if (!schema_decode(schema, raw, has_header ? &index : NULL,
+                       serde->options[part] | DECODED_MERGES, serde->noted, &serde->rooms[part],
+                       made_out, err)) {
+        return false;
+    }
+    /* Two JSON Schemas without a title may be two types of events with the same fields. */
+    if (made_out->schema_name == NULL && serde->fills_tables) {
+        made_out->schema_name = id;
+    }
+    return true;
 }
 
 static bool begins_with(struct bytes bytes, const char *head)
@@ -219,7 +260,8 @@ static bool read_part(struct serde *serde, const struct input_record *record, co
     if (serde->fixed[part] == NULL) {
         return read_framed(serde, record, topic, part, raw, patience, made_out, err);
     }
-    if (decode_part(serde, serde->fixed[part], part, raw, NULL, made_out, err)) {
+    if (schema_decode(serde->fixed[part], raw, NULL, serde->options[part], serde->noted,
+                      &serde->rooms[part], made_out, err)) {
         return true;
     }
     /* A small number begins with zeros, as the id of a schema does. */

@@ -1,5 +1,6 @@
 #include "table/change/change.h"
 
+#include "base/text.h"
 #include "protocol/packed_headers.h"
 
 #include <assert.h>
@@ -83,14 +84,19 @@ static const char *skip_blanks(const char *at)
     return at;
 }
 
-/* Only an object is parsed: most keys are plain texts, and only objects have fields. */
+/* Only an object is parsed: most keys are plain texts, and only objects have fields. Programs
+ * of Windows may write a byte order mark before it. */
 static struct change_part part_of_text(struct change *change, struct bytes text)
 {
     struct change_part part = {.text = text};
 
+    if (text.size > 0 && text.at[0] != '{') {
+        text = bytes_after(text, text_mark(text.at, (size_t)text.size));
+    }
     if (text.size > 0 && *skip_blanks(text.at) == '{') {
         yyjson_doc *doc = change_parse(change, text, 0);
 
+        change->may_lack_utf8 |= doc == NULL;
         part.json = change_keep(change, doc != NULL ? doc : change_json_read(text));
     }
     return part;
@@ -293,7 +299,7 @@ bool change_is_envelope_name(const char *name, size_t size)
 {
 #define IS(literal) (size == strlen(literal) && memcmp(name, literal, strlen(literal)) == 0)
     return IS("before") || IS("after") || IS("source") || IS("op") || IS("ts_ms") || IS("ts_us") ||
-           IS("ts_ns") || IS("payload") || IS("schema") || IS("transaction");
+           IS("ts_ns") || IS("payload") || IS("schema") || IS("transaction") || IS("@unknown");
 #undef IS
 }
 

@@ -47,6 +47,7 @@ struct change {
     struct yyjson_val *event;   /* NULL = the value is no change event */
     bool has_lost_types;        /* the format (Protobuf) has dropped Debezium's logical types */
     bool has_false_schema;      /* the value's envelope has a `schema` such as "orders.v1" */
+    bool may_lack_utf8;         /* its JSON may have a string that isn't UTF-8 */
     bool is_decoded;       /* the value's types come from value.format, and not from an envelope */
     bool is_debezium;      /* an event, or what ExtractNewRecordState has left of one */
     bool is_snapshot_read; /* the event's `op` is "r" */
@@ -134,6 +135,9 @@ struct bytes change_header(const struct input_record *record, const char *name);
  * other fields. Invalid UTF-8 is kept, and a lone UTF-16 surrogate becomes three such bytes.
  * Numbers keep their digits. NULL: the text isn't JSON. */
 struct yyjson_doc *change_json_read(struct bytes text);
+
+/* True: all strings and names in the value are UTF-8. */
+bool change_json_is_utf8(struct yyjson_val *value);
 
 /* The text of a field's name, which is never NULL. */
 const char *change_json_name(struct yyjson_val *name);

@@ -1,6 +1,8 @@
 /* Reads and writes the JSON of records, which may have invalid Unicode. */
 #include "table/change/change.h"
 
+#include "base/text.h"
+
 #include <assert.h>
 #include <ctype.h>
 #include <string.h>
@@ -62,6 +64,18 @@ yyjson_doc *change_json_read(struct bytes text)
     }
     free(mended);
     return doc;
+}
+
+/* yyjson keeps all that a value has inside in one array, directly after that value. */
+bool change_json_is_utf8(yyjson_val *value)
+{
+    for (yyjson_val *at = value; value != NULL && at < unsafe_yyjson_get_next(value); at++) {
+        if (yyjson_is_str(at) &&
+            text_valid(yyjson_get_str(at), yyjson_get_len(at)) < yyjson_get_len(at)) {
+            return false;
+        }
+    }
+    return true;
 }
 
 const char *change_json_name(yyjson_val *name)

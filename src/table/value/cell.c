@@ -345,6 +345,10 @@ static bool field_is_plain(const struct cell_rules *rules, const struct column *
 const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct column *column,
                       bool in_key, struct field field)
 {
+    if (rules->change->may_lack_utf8 && !rules->def->is_appended &&
+        !change_json_is_utf8(field.json)) {
+        return "isn't UTF-8, or has half a surrogate pair";
+    }
     if (column->kind == COLUMN_TEXT && !yyjson_is_str(field.json) && field.type == NULL &&
         !in_key && !rules->change->is_debezium) {
         cell_warn_of_text(rules, column, field.json);

@@ -87,7 +87,7 @@ def browser(tmp_path):
 @pytest.mark.parametrize("message, fix", [
     ("the ledger is stale", "reconcile"),
     ("2027-01-01T03:01:13.730Z warning: orders doesn't tell the types of its events, and 'orders' has several", "Run the printed statement"),
-    ("a record has the field number 11, which the job's schema of shop.Ride lacks", "Update the file")])
+    ("orders.db: its WAL has grown to 900 MiB", "End long reads")])
 def test_a_search_for_a_message_finds_its_fix(address, browser, message, fix):
     browser.open(f"{address}/src/man/oncesink-tables.7/")
     browser.search(message)

@@ -150,10 +150,10 @@ def test_kept_answers_are_compared(trial, registry):
 @pytest.mark.parametrize("rules, rule, is_written, is_named", [
     ("domainRules", {"kind": "TRANSFORM", "mode": "WRITEREAD"}, False, True),
     ("encodingRules", {"kind": "TRANSFORM", "mode": "WRITEREAD"}, False, True),
-    ("domainRules", {"kind": "CONDITION", "mode": "WRITE"}, True, True),
+    ("domainRules", {"kind": "CONDITION", "mode": "WRITE"}, False, True),
     ("domainRules", {"kind": "TRANSFORM", "mode": "WRITEREAD", "disabled": True}, True, False),
     ("domainRules", {"kind": "TRANSFORM", "mode": "READ"}, True, False)])
-def test_nothing_is_written_without_a_rule_that_would_change_it(trial, registry, rules, rule, is_written, is_named):
+def test_nothing_is_written_without_a_rule_that_would_change_or_check_it(trial, registry, rules, rule, is_written, is_named):
     registry.register("out-value", ORDERS, ruleSet={rules: [{"name": "hide", **rule}]})
     trial.job.settings |= {"value.format": "plain", "output.value.format": "registry"}
     assert trial.run(json.dumps(SEEN)) == ([SEEN] if is_written else None), trial.said

@@ -274,15 +274,12 @@ def draw_events(draw, confluent, types, forms, run):
 
 
 def is_excused(line, one, other, warnings):
-    """May two events give equal rows? Each difference needs the manual, or a warning that names the field or both its branches."""
+    """May two events give equal rows? Each difference needs the manual, or a warning that names the field."""
     def is_told(field, *pair):
         if not line.database and field in one.kinds and field in other.kinds and set(pair) in ({"true", 1}, {"false", 0}):
             return True         # "With a schema, true and false come back as 1 and 0."
-        names = ["string" if isinstance(meant, bytes) else meant[0] if isinstance(meant, tuple) else None for meant in pair]
         inside = {meant[-1] if isinstance(meant, tuple) else meant for meant in pair}
-        if inside == {b"ABC", b"QUJD"} and having("has bytes in one version", having(f"the field {field} of ", warnings)):
-            return True
-        return any(having("the branches {} and {},".format(*order), warnings) for order in (names, names[::-1]))
+        return inside == {b"ABC", b"QUJD"} and having("has bytes in one version", having(f"the field {field} of ", warnings))
 
     differences = [(field, one.fields.get(field), other.fields.get(field)) for field in one.fields | other.fields
                    if one.fields.get(field) != other.fields.get(field)]
@@ -328,7 +325,6 @@ def faults_of_columns(events, rows, warnings):
     pytest.param(["record"], AVRO_LIVES, [], id="records"), pytest.param(["union"], AVRO_LIVES, [], id="unions"),
     pytest.param(["record", "union"], AVRO_LIVES, ALIKE_LIVES, id="alike"), pytest.param(["protobuf"], PROTOBUF_LIVES, [], id="protobuf")])
 def test_random_events_that_differ_give_different_rows(line, forms, lives, alike_lives, turn):
-    """Only the topic with branches that look alike may have the warning of such branches."""
     seed = new_seed()
     print(f"ONCESINK_SEED={seed}")
     draw = random.Random(f"{seed} {forms} {turn}")
@@ -343,7 +339,6 @@ def test_random_events_that_differ_give_different_rows(line, forms, lives, alike
         events, warnings = events + new, warnings + said
     faults += faults_of_equal_rows(line, events, rows, warnings)
     assert not faults, "\n".join(dict.fromkeys(faults))
-    assert bool(having("can give equal values", warnings)) == bool(alike_lives)
     needs_raw = [row["kafka_raw"] is not None for row in rows]
     print(f"{needs_raw.count(True)} of {len(rows)} rows need kafka_raw")
     assert needs_raw.count(False) > len(rows) / 2
@@ -376,6 +371,14 @@ def test_a_row_names_the_type_of_its_event(line):
     assert line.rows("kafka_schema, cents, kafka_raw") == [{"kafka_schema": name, "cents": name and 50, "kafka_raw": None} for name in names]
 
 
+def test_a_json_schema_without_a_name_is_named_by_its_id(line):
+    for event in "paid", "refunded":
+        line.write({"kind": "json", "schema": {"description": event, "type": "object"}}, CENTS)
+    assert line.append() == []
+    paid, refunded = map(int, line.column("kafka_schema"))
+    assert paid != refunded
+
+
 def test_kafka_schema_comes_with_the_first_value_that_has_a_type(line):
     line.send_json(CENTS)
     line.run("--append")
@@ -399,7 +402,7 @@ def test_sql_gets_the_type_of_an_event(line):
 
 @only_sqlite
 @pytest.mark.parametrize("job", ["append", "table", "sql"])
-def test_an_unknown_field_of_protobuf_is_told_once(line, job):
+def test_an_unknown_field_of_protobuf_is_kept_only_by_append(line, job):
     old, new = (protobuf(record("Ride", meters="int32", **more), bare=True) for more in ({}, {"city": "string"}))
     (line.folder / "ride.proto").write_text(old["schema"])
     if job == "sql":
@@ -411,8 +414,9 @@ def test_an_unknown_field_of_protobuf_is_told_once(line, job):
     write(new, {"meters": 7})
     assert line.warnings(*words) == []
     write(new, *[{"meters": 8, "city": "Bergen"}] * 5)
-    warning, = line.warnings(*words)
-    assert "the field number 11," in warning and "shop.Ride" in warning
+    assert line.warnings(*words) == []
+    kept = [row.get("@unknown") for row in line.ledger("SELECT * FROM t")]
+    assert kept == [None] + [encoded(b"\x5a\x06Bergen") if job == "append" else None] * 5
     assert line.ledger("SELECT sum(meters) AS sum FROM t") == [{"sum": 47}]
 
 
@@ -425,11 +429,12 @@ def test_an_outdated_proto_file_loses_no_value_in_silence(line):
              "g": ("string", array("string"), ["x"], ["x", "y"]), "h": (box, array(box), [{"a": 1}], [{"a": 1}, {"a": 2}])}
     old, new = (protobuf(record("Ride", **{name: life[n] for name, life in lives.items()}), bare=True) for n in (0, 1))
     (line.folder / "ride.proto").write_text(old["schema"])
-    for n, numbers in (2, []), (3, range(1, 80, 10)):
-        data, = line.confluent.encode(new, [{name: life[n] for name, life in lives.items()}])
+    fitting = {name: life[2] for name, life in lives.items()}
+    for data in line.confluent.encode(new, [fitting, *(fitting | {name: life[3]} for name, life in lives.items())]):
         line.send((None, data[1 + 1:]))     # behind the index of the file's second message
-        said = having("schema of shop.Ride lacks", line.warnings("--append", "-Xvalue.format=protobuf:ride.proto#shop.Ride"))
-        assert sorted(int(re.search(r"field number (\d+)", each)[1]) for each in said) == list(numbers)
+    line.run("--append", "-Xvalue.format=protobuf:ride.proto#shop.Ride", "-Xon.bad.record=keep")
+    assert line.column("kafka_offset") == [0]
+    assert re.findall(r"the field '(\w)' of shop.Ride", str(line.ledger("SELECT reason FROM oncesink_set_aside ORDER BY offset")).replace("\\", "")) == list(lives)
 
 
 @pytest.mark.parametrize("rules", [["--append"], []], ids=["append", "table"])

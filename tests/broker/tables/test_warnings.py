@@ -90,8 +90,8 @@ NARROW, WIDE = Table(v=INT), Table(v=BIGINT)
 OLD = NARROW.event(1, 1)        # earlier in the source than all other events
 BINLOG = {"connector": "mysql", "file": "bin.01", "snapshot": "false"}
 AVRO = json.dumps([{"type": "record", "name": name, "fields": [{"name": "a", "type": kind}]} for name, kind in {
-    "Paid": "string", "Sent": "string", "Moved": [{"type": "enum", "name": side, "symbols": ["X"]} for side in ("In", "Out")]}.items()])
-PAID, SENT, MOVED, PAID_IN_LATIN_1 = b"\0\2x", b"\2\2x", b"\4\0\0", b"\0\2\xe4"
+    "Paid": "string", "Sent": "string"}.items()])
+PAID, SENT = b"\0\2x", b"\2\2x"
 PROTO = """syntax = "proto3";
 message Envelope { Row after = 1; Source source = 2; string op = 3; }
 message Row { int32 a = 1; }
@@ -218,10 +218,8 @@ JOBS = {
     "Avro": Job(table(rules="append") | CREATE | {"value.format": "avro:a.avsc"}, files={"a.avsc": AVRO}, earlier={"value.format": None}, causes={
         "UNKNOWN_EVENT_TYPE": Cause("@ doesn't tell the types of its events", "a text, kafka_schema text GENERATED ALWAYS AS (a) STORED",
                                     [(None, PAID), (None, SENT)]),
-        "UNKNOWN_BRANCH": Cause("has the branches In and Out", None, [(None, MOVED)]),
         "LATER_FORMAT": Cause("value.format is new, but the rows", None, [], before=[(None, SENT)]),
         "RAW_VALUE": Cause("@: .*kafka_raw has the whole value", "a int", [(None, PAID)]),
-        "INVALID_UTF8": Cause("bytes that aren't UTF-8", None, [(None, PAID_IN_LATIN_1)]),
         "DROPPED_HEADERS": Cause("@ doesn't get the records' headers", None, [(None, PAID, {"ce_type": "Paid"})]),
     }),
     "Avro that evolves": Job(table(rules="append") | CREATE | {"value.format": "avro:bytes.avsc"}, earlier={"value.format": "avro:string.avsc"}, files={
@@ -231,18 +229,12 @@ JOBS = {
     }),
     "Protobuf": Job({"value.format": "protobuf:a.proto"}, files={"a.proto": PROTO}, causes={
         "LOST_TYPES": Cause("@: .*have lost the types", "a int", [(None, ENVELOPE)]),
-        "UNKNOWN_FIELD": Cause("the field number 9", "a int", [(None, ENVELOPE + b"\x48\1")]),
     }),
     "SQL": Job({"output.table": None, "pipeline.sql": "a.sql", "value.format": "protobuf:a.proto"}, files={"a.proto": PROTO, "a.sql": """
             INSERT INTO db.sql_null_as_default (id, a, oncesink_deletes) SELECT offset, NULL, false FROM batch WHERE topic GLOB '*default';
             INSERT INTO db.sql_placeholder (id, a) SELECT offset, key FROM batch WHERE topic GLOB '*placeholder';"""}, causes={
         "SQL_NULL_AS_DEFAULT": Cause("@: a NULL became the default", f"{ID}, a int DEFAULT 1", [(None, ENVELOPE)]),
         "SQL_PLACEHOLDER": Cause("@: .*placeholder for a large value, as no row", f"{ID}, a text", [(UNAVAILABLE, ENVELOPE)]),
-        "UNKNOWN_FIELD": Cause("the field number 9", None, [(None, ENVELOPE + b"\x48\1")]),
-    }),
-    "SQL to a topic": Job({"output.table": None, "pipeline.sql": "a.sql", "value.format": "protobuf:a.proto", "output.create.topics": "true",
-                           "on.bad.record": None}, in_ledger=True, files={"a.proto": PROTO, "a.sql": "INSERT INTO output (value) SELECT value FROM batch;"}, causes={
-        "UNKNOWN_FIELD": Cause("the field number 9", None, [(None, ENVELOPE + b"\x48\1")]),
     }),
 
     # These have no further record: the warning of a start must not wait for one.
