@@ -33,6 +33,7 @@
 #include "job/guards/topic_pause.h"
 #include "job/guards/until_end.h"
 #include "job/sharing/members.h"
+#include "job/stage/stage_pause.h"
 #include "kafka/client.h"
 #include "kafka/membership.h"
 #include "ledger/ledger_cache.h"
@@ -254,8 +255,10 @@ static bool change_keeper(struct job *job, struct err *err)
 static bool finish_recovered(struct job *job, struct err *err)
 {
     if (!database_watch_group(job->database, err) || !reconfigure_apply_policies(job, err) ||
-        !job->topics.keeper->inherit(&job->recovery, err) || !deliver_batch(job, err) ||
-        !check_and_settle(job, false, err)) {
+        !job->topics.keeper->inherit(&job->recovery, err)) {
+        return false;
+    }
+    if (!deliver_batch(job, err) || !check_and_settle(job, false, err)) {
         return false;
     }
     return reader_reopen(&job->reader, err) && change_keeper(job, err);
@@ -269,9 +272,13 @@ static bool begin_ticks(struct job *job, struct err *err)
     tick_init(&job->planner.tick, interval_ms, clock_now_ms(&runtime->clock));
     topics_recheck_soon(&job->topics);
     if (!start_refresh(job, err) || !job->topics.keeper->begin(&job->recovery, err) ||
-        !reconfigure_note_settings(job, true, err) ||
-        (job->database != NULL && !database_prepare(job->database, err))) {
+        !reconfigure_note_settings(job, true, err)) {
         return false;
+    }
+    while (job->database != NULL && !database_prepare(job->database, err)) {
+        if (!stage_pause(job, err)) {
+            return false;
+        }
     }
     if (!job->planner.until_end) {
         return true;
@@ -293,7 +300,8 @@ static bool prepare_batch(struct job *job, struct err *err)
     if (job->database != NULL && !database_prepare(job->database, err)) {
         return false;
     }
-    if (!stage_batch(job, job->database != NULL ? database_run_ddl : NULL, err)) {
+    if (!stage_pause_check(job, err) ||
+        !stage_batch(job, job->database != NULL ? database_run_ddl : NULL, err)) {
         return false;
     }
     stage_plan_next(job);
@@ -311,7 +319,7 @@ static bool run_batch(struct job *job, struct err *err)
     return job_keep_ledger_small(job, err);
 }
 
-/* An error that is about one topic only pauses that topic (topic_pause_add). After trouble that
+/* An error that is about one topic only pauses that topic (C5). After trouble that
  * passes, a member takes its partitions again (members_reacquire). */
 static bool loop(struct job *job, struct err *err)
 {
@@ -330,7 +338,7 @@ static bool loop(struct job *job, struct err *err)
         }
         ok = job->active.phase == PHASE_IDLE
                  ? job_idle(job, &done, err) || topic_pause_add(&job->topics, err)
-                 : run_batch(job, err);
+                 : run_batch(job, err) || stage_pause(job, err);
 
         if (!ok && !members_reacquire(job, err)) {
             return false;

@@ -13,6 +13,7 @@
 #include "job/core/delivery_producer.h"
 #include "job/core/keeper.h"
 #include "job/core/topics_outputs.h"
+#include "job/guards/topic_pause.h"
 #include "job/sharing/members.h"
 
 #include <stdlib.h>
@@ -245,6 +246,7 @@ static void apply(struct job *job, const struct settlement *settlement)
     if (!job->active.plan.is_staged) {
         topics_settled(&job->topics, &job->active.plan, settlement->inputs);
     }
+    topic_pause_settled(&job->topics, &job->active.plan);
     topics_outputs_stored(&job->topics);
     job->planner.estimate = settlement->estimate;
     job->mark.owed |= job->topics.keeper->marks_later;

@@ -480,9 +480,6 @@ void topics_settled(struct topics *topics, const struct batch *batch,
             input->leader_epoch = inputs[range].leader_epoch;
         }
     }
-    if (topics->paused_count > 0) {
-        topic_pause_settled(topics, batch);
-    }
 }
 
 void topics_close(struct topics *topics)

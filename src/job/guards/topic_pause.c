@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/strlist.h"
 #include "base/wait.h"
 #include "job/core/keeper.h"
 #include "job/guards/acls.h"
@@ -34,29 +35,47 @@ static bool topic_pause_concerns(const struct config *config, const char *input,
     return strcmp(input, topic) == 0 || create_feeds(config, input, topic);
 }
 
-/* True: the job can go on without the inputs that `topic` concerns. */
-static bool topic_pause_can_add(const struct topics *topics, const char *topic)
+bool topic_pause_leaves_input(const struct topics *topics, const struct strlist *group)
 {
-    const struct config *config = topics->config;
+    const struct strlist *inputs = &topics->config->input_topics;
 
-    if (topic[0] == '\0') {
-        return false; /* the error is about no topic */
-    }
     if (topics->needs_all || topics->keeper->shares_inputs) {
         return false; /* --until-end must read all, and so must the member that has a partition */
     }
-    for (size_t i = 0; i < config->input_topics.count; i++) {
-        const char *input = config->input_topics.items[i];
+    for (size_t i = 0; i < inputs->count; i++) {
+        const char *input = inputs->items[i];
 
         if (topics_is_there(topics, input) && !topics_is_paused(topics, input) &&
-            !topic_pause_concerns(config, input, topic)) {
+            !strlist_has(group, input)) {
             return true;
         }
     }
     return false;
 }
 
-static void topic_pause_begin(struct topics *topics, const char *input, const struct err *why)
+/* True: the job can go on without the inputs that `topic` concerns. */
+static bool topic_pause_can_add(const struct topics *topics, const char *topic)
+{
+    const struct strlist *inputs = &topics->config->input_topics;
+    struct strlist group = {0};
+    bool can_add;
+
+    if (topic[0] == '\0') {
+        return false; /* the error is about no topic */
+    }
+    for (size_t i = 0; i < inputs->count; i++) {
+        if (topic_pause_concerns(topics->config, inputs->items[i], topic)) {
+            strlist_add(&group, mem_text(inputs->items[i]));
+        }
+    }
+    can_add = topic_pause_leaves_input(topics, &group);
+    strlist_deinit(&group);
+    return can_add;
+}
+
+/* `leader`: the input is tried again together with that one; NULL = on its own. */
+static void topic_pause_begin(struct topics *topics, const char *input, const char *leader,
+                              const struct err *why)
 {
     struct topic_pause *held = topics_find_pause(topics, input);
     struct err err;
@@ -74,12 +93,35 @@ static void topic_pause_begin(struct topics *topics, const char *input, const st
     }
     held->pause_ms = 2 * held->pause_ms < PAUSE_MS_MAX ? 2 * held->pause_ms : PAUSE_MS_MAX;
     held->again_ms = clock_now_ms(&topics->runtime->clock) + held->pause_ms;
+    if (leader != NULL) {
+        held->pause_ms = topics_find_pause(topics, leader)->pause_ms;
+        held->again_ms = topics_find_pause(topics, leader)->again_ms;
+    }
     free(held->why);
     held->why = mem_text(why->text);
     held->cause = why->cause;
     log_error("input '%s' stands still, and the others go on; it is tried again in %" PRId64
               " s: %s",
               input, held->pause_ms / 1000, why->text);
+}
+
+void topic_pause_add_group(struct topics *topics, const struct strlist *group,
+                           const struct err *why)
+{
+    struct err waits;
+
+    if (!topics_is_paused(topics, why->topic)) {
+        topic_pause_begin(topics, why->topic, NULL, why);
+    }
+    topics_find_pause(topics, why->topic)->cause = TOPIC_PAUSE_FOR_TABLE;
+    err_set(&waits, ERR_DECISION, 0,
+            "it waits for '%s': they fill one table, or tables that foreign keys join", why->topic);
+    for (size_t i = 0; i < group->count; i++) {
+        if (!topics_is_paused(topics, group->items[i])) {
+            topic_pause_begin(topics, group->items[i], why->topic, &waits);
+        }
+    }
+    topics_recheck_soon(topics);
 }
 
 bool topic_pause_may_add(const struct topics *topics)
@@ -102,14 +144,14 @@ bool topic_pause_add_one(struct topics *topics, const struct err *why)
         const char *input = config->input_topics.items[i];
 
         if (topic_pause_concerns(config, input, why->topic) && !topics_is_paused(topics, input)) {
-            topic_pause_begin(topics, input, why);
+            topic_pause_begin(topics, input, NULL, why);
             is_one_more = true;
         }
     }
     /* A batch in doubt may have an input that today's settings lack. */
     if (!topics_is_paused(topics, why->topic) && topics->active->phase != PHASE_IDLE &&
         definition_find_input(&topics->active->plan.definition, why->topic) >= 0) {
-        topic_pause_begin(topics, why->topic, why);
+        topic_pause_begin(topics, why->topic, NULL, why);
         topics_find_pause(topics, why->topic)->is_former = true;
         is_one_more = true;
     }

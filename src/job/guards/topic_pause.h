@@ -1,5 +1,5 @@
 /* Inputs that are paused while the others go on (C5, the paused topic): one that can't be read, or
- * whose records its output refuses. Each is tried again after 30 s, then after twice as long, up to
+ * whose records its output or its table refuses. Each is tried again after 30 s, then after twice as long, up to
  * 10 min. Main thread.
  *
  * Without such inputs `topics->paused_count` is 0. Ask for that first: then nothing of this is
@@ -21,6 +21,17 @@ bool topic_pause_add(struct topics *topics, const struct err *why);
 
 /* The same without a look at the others. */
 bool topic_pause_add_one(struct topics *topics, const struct err *why);
+
+/* The job isn't shared, runs without --until-end, and reads an input that isn't in `group`. */
+bool topic_pause_leaves_input(const struct topics *topics, const struct strlist *group);
+
+/* The `cause` of the topic whose table has refused; librdkafka has no such code. */
+enum { TOPIC_PAUSE_FOR_TABLE = -1000 };
+
+/* Pauses inputs that may only be read together (job/stage/stage_pause.h), for the same time.
+ * `why` is about one of them. */
+void topic_pause_add_group(struct topics *topics, const struct strlist *group,
+                           const struct err *why);
 
 /* The batch under way has other inputs, and might go on with them. */
 bool topic_pause_may_add(const struct topics *topics);

@@ -154,6 +154,13 @@ char *bad_records_advice(const struct batch_run *run, size_t record)
                                .text);
 }
 
+static void blame_topic(const struct batch_run *run, size_t record, struct err *err)
+{
+    const struct range *range = &run->batch->ranges[run->records->items[record].range];
+
+    err_about(err, run->batch->definition.inputs[range->input].topic);
+}
+
 /* May the record be set aside? The settings allow that, or oncesink-recover skip does. */
 static bool look_whether_allowed(struct ledger *ledger, struct batch_run *run, size_t record,
                                  bool *allowed_out, struct err *err)
@@ -207,6 +214,7 @@ bool bad_records_leave_unreadable(const struct config *config, struct ledger *le
             err_set(err, ERR_DECISION, 0,
                     "%s can't be read: %s. Correct value.format or key.format, %s", name, fault,
                     advice);
+            blame_topic(run, i, err);
             free(advice);
         } else if (batch_run_is_sample(run) || count++ < TOLD_MAX) {
             log_warning("%s can't be read, and is set aside: %s", name, fault);
@@ -244,6 +252,7 @@ static bool set_aside(struct bad_search *search, size_t bad, struct err *err)
         err_set(err, ERR_DECISION, search->why.cause,
                 "%s; the first record that causes it is %s: fix the SQL, %s", search->why.text,
                 name, advice);
+        blame_topic(run, bad, err);
     }
     free(name);
     free(advice);

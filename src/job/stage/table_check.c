@@ -25,6 +25,7 @@ static bool check_aside(struct ledger *ledger, struct output_table *table, struc
 
         err_set(err, ERR_DECISION, 0, "%s doesn't fit the table (%s%s): change the table, %s", name,
                 aside->reason, cause, advice);
+        err_about(err, record.topic);
         free(name);
         free(cause);
         free(advice);

@@ -169,7 +169,7 @@ static bool table_run_note_missing(struct table_run *table_run, struct target *t
             "key: begins like a schema registry's id or a binary number: set key.format", err);
     }
     if (!append_check_format(config, change, err)) {
-        return false;
+        return err_about(err, table_run_topic(table_run, record)->topic);
     }
     missing = ddl_add_change(&target->ddl, dialect, map, &config->table, change);
     if (ddl_has_columns(&target->ddl) || !config->table.create_tables) {
@@ -428,8 +428,13 @@ bool table_run_init(struct table_run *table_run, struct output_table *table, str
     for (size_t i = 0; ok && table->sqlite != NULL && i < targets->count; i++) {
         struct target *target = targets->items[i];
 
-        ok = (target->asked_ms > 0 || output_table_load(table, target, err)) &&
-             target_check(targets, target, err);
+        ok = target->asked_ms > 0 || output_table_load(table, target, err);
+    }
+    /* Another table's topic may be paused for this check. */
+    for (size_t i = 0; ok && table->sqlite != NULL && i < run->batch->range_count; i++) {
+        const struct topic_target *topic = table_run->inputs[run->batch->ranges[i].input];
+
+        ok = target_check(targets, topic->target, err) || err_about(err, topic->topic);
     }
     return ok;
 }
@@ -486,13 +491,15 @@ bool table_run_take_some(struct table_run *table_run, size_t count_max, struct e
     bool ok = true;
 
     for (; ok && count_max > 0 && table_run->taken < table_run->count; count_max--) {
-        struct field_map *map = table_run_topic(table_run, table_run->order[table_run->taken])->map;
+        const struct topic_target *topic =
+            table_run_topic(table_run, table_run->order[table_run->taken]);
         struct change change;
 
         table_run_prefetch(table_run);
         table_run_read(table_run, &change, table_run->order[table_run->taken]);
         ok = table_run_take(table_run, &change, table_run->taken++, err) &&
-             (map == NULL || field_map_check_record(map, &change, err));
+             (topic->map == NULL || field_map_check_record(topic->map, &change, err) ||
+              err_about(err, topic->topic));
         change_deinit(&change);
     }
     return ok;

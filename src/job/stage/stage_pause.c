@@ -1,0 +1,149 @@
+#include "job/stage/stage_pause.h"
+
+#include "base/mem.h"
+#include "job/guards/topic_pause.h"
+#include "job/stage/stage_internal.h"
+
+#include <stdlib.h>
+
+/* ---- the topics that pause together ---- */
+
+/* A definition has only the foreign keys that are enforced. */
+static bool pause_depends_on(const struct target *target, const struct target *other)
+{
+    return target->def != NULL && other->def != NULL &&
+           (table_def_refers_to(target->def, other->def) ||
+            table_def_is_part_of(target->def, other->def));
+}
+
+/* The topic, and the inputs that pause with it. strlist_deinit frees the names. */
+static struct strlist pause_list_group(struct job *job, const char *topic)
+{
+    const struct strlist *inputs = &job->runtime.config->input_topics;
+    struct targets *targets = output_table_targets(job->pipeline->table);
+    struct strlist group = {0};
+    size_t count = 1;
+    size_t *found;
+    bool *is_found;
+
+    for (size_t i = 0; i < inputs->count; i++) { /* a pattern may have found more */
+        (void)targets_find(targets, inputs->items[i]);
+    }
+    found = mem_array(targets->count + 1, sizeof(*found));
+    is_found = mem_array(targets->count + 1, sizeof(*is_found));
+    found[0] = targets_find(targets, topic)->index;
+    is_found[found[0]] = true;
+    for (size_t at = 0; at < count; at++) {
+        const struct target *target = targets->items[found[at]];
+
+        for (size_t i = 0; i < targets->count; i++) {
+            if (!is_found[i] && (pause_depends_on(target, targets->items[i]) ||
+                                 pause_depends_on(targets->items[i], target))) {
+                is_found[i] = true;
+                found[count++] = i;
+            }
+        }
+    }
+    for (size_t i = 0; i < inputs->count; i++) {
+        if (is_found[targets_find(targets, inputs->items[i])->index]) {
+            strlist_add(&group, mem_text(inputs->items[i]));
+        }
+    }
+    free(found);
+    free(is_found);
+    return group;
+}
+
+static size_t pause_count_ranges(const struct batch *batch, const struct strlist *group)
+{
+    size_t count = 0;
+
+    for (size_t i = 0; i < batch->range_count; i++) {
+        count += strlist_has(group, batch->definition.inputs[batch->ranges[i].input].topic);
+    }
+    return count;
+}
+
+/* ---- pausing them ---- */
+
+bool stage_pause_is_possible(struct job *job, const struct err *why)
+{
+    struct strlist group;
+    bool is_possible;
+
+    if (job->runtime.config->output_table == NULL || why->topic[0] == '\0' ||
+        (why->kind != ERR_DECISION && why->kind != ERR_SETTINGS)) {
+        return false;
+    }
+    group = pause_list_group(job, why->topic);
+    /* If the topic is paused already, only a smaller batch keeps the error from coming again. */
+    is_possible =
+        strlist_has(&group, why->topic) && topic_pause_leaves_input(&job->topics, &group) &&
+        (!topics_is_paused(&job->topics, why->topic) ||
+         (job->active.phase != PHASE_IDLE && pause_count_ranges(&job->active.plan, &group) > 0));
+    strlist_deinit(&group);
+    return is_possible;
+}
+
+/* The records of the other topics stay in memory, so they aren't read again. */
+static void pause_leave_out(struct job *job, const struct strlist *group)
+{
+    const struct batch *batch = &job->active.plan;
+    size_t *ends;
+
+    if (job->staging == NULL || !job->staging->is_loaded ||
+        pause_count_ranges(batch, group) == batch->range_count) {
+        stage_give_up(job);
+        settle_nothing(job);
+        tick_settled(&job->planner.tick, true);
+        return;
+    }
+    ends = mem_array(batch->range_count, sizeof(*ends));
+    for (size_t i = 0; i < batch->range_count; i++) {
+        const char *topic = batch->definition.inputs[batch->ranges[i].input].topic;
+
+        ends[i] = strlist_has(group, topic) ? 0 : SIZE_MAX;
+    }
+    staging_cut_before(job->staging, ends);
+    free(ends);
+}
+
+bool stage_pause(struct job *job, const struct err *why)
+{
+    const enum batch_phase phase = job->active.phase;
+    struct strlist group;
+
+    if ((phase != PHASE_IDLE && phase != PHASE_PLANNED) || !stage_pause_is_possible(job, why)) {
+        return false;
+    }
+    group = pause_list_group(job, why->topic);
+    topic_pause_add_group(&job->topics, &group, why);
+    if (phase == PHASE_PLANNED) {
+        pause_leave_out(job, &group);
+    }
+    strlist_deinit(&group);
+    return true;
+}
+
+bool stage_pause_check(struct job *job, struct err *err)
+{
+    const struct batch *batch = &job->active.plan;
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < job->topics.paused_count; i++) {
+        const struct topic_pause *pause = &job->topics.paused[i];
+        struct strlist group;
+
+        if (pause->cause != TOPIC_PAUSE_FOR_TABLE || !topics_is_there(&job->topics, pause->topic) ||
+            definition_find_input(&batch->definition, pause->topic) >= 0) {
+            continue;
+        }
+        group = pause_list_group(job, pause->topic);
+        if (strlist_has(&group, pause->topic) && pause_count_ranges(batch, &group) > 0) {
+            err_set(err, ERR_DECISION, 0, "%s", pause->why);
+            ok = err_about(err, pause->topic);
+        }
+        strlist_deinit(&group);
+    }
+    return ok;
+}
