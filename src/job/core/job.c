@@ -33,7 +33,6 @@
 #include "job/guards/topic_pause.h"
 #include "job/guards/until_end.h"
 #include "job/sharing/members.h"
-#include "job/stage/stage_pause.h"
 #include "kafka/client.h"
 #include "kafka/membership.h"
 #include "ledger/ledger_cache.h"
@@ -319,8 +318,8 @@ static bool run_batch(struct job *job, struct err *err)
     return job_keep_ledger_small(job, err);
 }
 
-/* An error that is about one topic only pauses that topic (C5). After trouble that
- * passes, a member takes its partitions again (members_reacquire). */
+/* An error that is about one topic only pauses that topic (C5, the paused topic). After
+ * trouble that passes, a member takes its partitions again (members_reacquire). */
 static bool loop(struct job *job, struct err *err)
 {
     bool done = false;

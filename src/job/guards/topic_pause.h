@@ -28,7 +28,7 @@ bool topic_pause_leaves_input(const struct topics *topics, const struct strlist 
 /* The `cause` of the topic whose table has refused; librdkafka has no such code. */
 enum { TOPIC_PAUSE_FOR_TABLE = -1000 };
 
-/* Pauses inputs that may only be read together (job/stage/stage_pause.h), for the same time.
+/* Pauses inputs that may only be read together (job/stage/stage_pause.c), for the same time.
  * `why` is about one of them. */
 void topic_pause_add_group(struct topics *topics, const struct strlist *group,
                            const struct err *why);

@@ -65,6 +65,19 @@ void stage_give_up(struct job *job);
 /* The process ends. */
 void stage_close(struct job *job);
 
+/* ── stage_pause.c: a refusal pauses only the topics of its table ───────────────────────────────── */
+
+/* `why` is a refusal about one topic of output.table (err_about), and the job has an input that can go on. */
+bool stage_pause_is_possible(struct job *job, const struct err *why);
+
+/* Pauses the topics. A planned batch goes on without them, or is dropped. False: that isn't
+ * possible, or the batch is staged. */
+bool stage_pause(struct job *job, const struct err *why);
+
+/* After the batch's tables are read. ERR_DECISION, for stage_pause: the batch has a topic that must
+ * wait for a paused one. That topic, or its foreign key, is newer than the pause. */
+MUST_CHECK bool stage_pause_check(struct job *job, struct err *err);
+
 /* ── stage_retry.c: records that were set aside ──────────────────────────────────────────────── */
 
 /* Fills job->retries: a person wants some to go through the pipeline again. */

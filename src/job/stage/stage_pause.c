@@ -1,8 +1,14 @@
-#include "job/stage/stage_pause.h"
+/* C5, the paused topic, in a job with output.table: a refusal pauses its topic, and the other
+ * tables go on. Topics pause together if they fill one table, or tables that an enforced foreign
+ * key joins: a paused parent's late delete would remove newer children.
+ *
+ *     a refusal that is about a topic (err_about)
+ *       ├ the batch is planned: it loses the ranges of these topics, and is staged without them
+ *       └ the batch is staged: it is taken back first (database_take_back) */
+#include "job/stage/stage_internal.h"
 
 #include "base/mem.h"
 #include "job/guards/topic_pause.h"
-#include "job/stage/stage_internal.h"
 
 #include <stdlib.h>
 
