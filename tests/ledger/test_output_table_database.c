@@ -47,9 +47,11 @@ static const char *def_of(const char *name, const char *columns)
 }
 
 /* Rows that are made before their batch's turn must be the same. */
-static const char *follow(const char *columns, const struct sql_input *inputs, size_t count)
+static const char *follow_without(char *exclude, const char *columns,
+                                  const struct sql_input *inputs, size_t count)
 {
-    struct table_job job = {.defs = {def_of("t", columns)}, .is_ahead = true};
+    struct table_job job = {
+        .defs = {def_of("t", columns)}, .settings.exclude = exclude, .is_ahead = true};
     char *ahead = mem_text(run_table_job(ledger, &job, inputs, count));
     const char *answer;
 
@@ -60,12 +62,18 @@ static const char *follow(const char *columns, const struct sql_input *inputs, s
     return answer;
 }
 
+static const char *follow(const char *columns, const struct sql_input *inputs, size_t count)
+{
+    return follow_without(NULL, columns, inputs, count);
+}
+
 /* ---- beside a table of the ledger ---- */
 
 struct table {
     const char *columns;
     const char *row;         /* arguments for json_object */
     const char *in_database; /* for def_of */
+    char *exclude;
 };
 
 /* What the record leaves in an empty table of the ledger, in the words of run_table_job. */
@@ -75,7 +83,10 @@ static void fill_ledger(const struct table *table, const struct sql_input *input
     char sql[512];
 
     snprintf(sql, sizeof(sql), "CREATE TABLE t (%s)", table->columns);
-    snprintf(answer, size, "%s", run_table_job(ledger, &(struct table_job){.own = sql}, input, 1));
+    snprintf(answer, size, "%s",
+             run_table_job(ledger,
+                           &(struct table_job){.own = sql, .settings.exclude = table->exclude},
+                           input, 1));
     if (answer[0] == '\0') {
         snprintf(sql, sizeof(sql),
                  "SELECT ifnull((SELECT json_object('table', 'db.t', 'is', json_object(%s)) || "
@@ -90,15 +101,16 @@ static void each_record_gives_the_row_or_the_reason_that_it_gives_in_the_ledger(
 {
     static const struct table TABLES[] = {
         {"a TEXT, op TEXT, kafka_key TEXT", "'a', a, 'op', op, 'kafka_key', kafka_key",
-         "a op kafka_key"},
+         "a op kafka_key", "cut"},
         {"kafka_topic TEXT, kafka_value TEXT",
-         "'kafka_topic', kafka_topic, 'kafka_value', kafka_value", "kafka_topic kafka_value"},
-        {"id TEXT, a TEXT, PRIMARY KEY (id)", "'id', id, 'a', a", "*id a"},
-        {"id TEXT, n TEXT, a TEXT, PRIMARY KEY (n, id)", "'id', id, 'n', n, 'a', a", "*id *n a"},
+         "'kafka_topic', kafka_topic, 'kafka_value', kafka_value", "kafka_topic kafka_value", NULL},
+        {"id TEXT, a TEXT, PRIMARY KEY (id)", "'id', id, 'a', a", "*id a", "cut, op"},
+        {"id TEXT, n TEXT, a TEXT, PRIMARY KEY (n, id)", "'id', id, 'n', n, 'a', a", "*id *n a",
+         "cut, op"},
         {"kafka_key TEXT, a TEXT, PRIMARY KEY (kafka_key)", "'kafka_key', kafka_key, 'a', a",
-         "*kafka_key a"},
+         "*kafka_key a", "cut, op"},
         {"kafka_partition TEXT, id TEXT, PRIMARY KEY (kafka_partition, id)",
-         "'kafka_partition', kafka_partition, 'id', id", "*kafka_partition *id"},
+         "'kafka_partition', kafka_partition, 'id', id", "*kafka_partition *id", "cut, op, a"},
     };
     static const char *const KEYS[] = {NULL,
                                        "7",
@@ -133,7 +145,7 @@ static void each_record_gives_the_row_or_the_reason_that_it_gives_in_the_ledger(
             const char *found;
 
             fill_ledger(&TABLES[t], &input, wanted, sizeof(wanted));
-            found = follow(TABLES[t].in_database, &input, 1);
+            found = follow_without(TABLES[t].exclude, TABLES[t].in_database, &input, 1);
             if (strcmp(found[0] == '\0' || strstr(found, "\"was\":") != NULL ? "deleted" : found,
                        wanted) != 0) {
                 fail_msg("(%s), %s = %s: %s instead of %s", TABLES[t].columns, input.key,
@@ -154,10 +166,10 @@ static void one_odd_string_costs_no_other_field(void **state)
     char answer[512];
 
     (void)state;
-    assert_string_equal(follow("a", INPUTS, COUNT(INPUTS)),
+    assert_string_equal(follow_without("b", "a", INPUTS, COUNT(INPUTS)),
                         "{\"table\":\"db.t\",\"is\":{\"a\":\"😀 \\\\ud83d\"}}\n"
                         "{\"table\":\"db.t\",\"is\":{\"a\":\"1\"}}\n");
-    fill_ledger(&(struct table){"b TEXT", "'b', hex(b)", "b"}, INPUTS, answer, sizeof(answer));
+    fill_ledger(&(struct table){"b TEXT", "'b', hex(b)", "b", "a"}, INPUTS, answer, sizeof(answer));
     assert_says(answer, "b: isn't UTF-8");
 }
 

@@ -28,40 +28,40 @@ static void a_copy_refuses_debeziums_other_forms(void **state)
          .refused = "more members");
 }
 
-static void a_table_that_has_the_envelopes_goes_on_with_a_warning(void **state)
+static void a_copy_of_the_envelopes_is_refused(void **state)
 {
     (void)state;
     PLAY("(id INTEGER PRIMARY KEY, after, op)", .settings.key = TABLE_KEY_KEY,
-         .records = {"1 " MONGO, "2 " MONGO}, .rows = "1|'{}'|'c'; 2|'{}'|'c'",
-         .warnings = {"from MongoDB"});
+         .records = {"1 " MONGO}, .rows = "", .refused = "from MongoDB");
 }
 
-static void the_forms_of_other_tools_are_named_once(void **state)
+static void the_forms_of_other_tools_are_refused_by_name(void **state)
 {
     (void)state;
-    PLAY(TABLE, .records = {"1 " CANAL, "2 " CANAL}, .rows = "1|0; 2|0", .warnings = {"Canal"});
-    PLAY(TABLE, .records = {"1 " MAXWELL}, .rows = "1|0", .warnings = {"Maxwell"});
-    PLAY(TABLE, .records = {"1 " GOLDENGATE}, .rows = "1|0", .warnings = {"GoldenGate"});
-    PLAY(TABLE, .records = {"1 {'data':{},'metadata':{'record-type':'data'}}"}, .rows = "1|0",
-         .warnings = {"DMS"});
-    PLAY(TABLE, .records = {"1 {'operationType':'delete','documentKey':{}}"}, .rows = "1|0",
-         .warnings = {"change streams"});
-    PLAY(TABLE, .records = {"1 {'eventName':'REMOVE','dynamodb':{}}"}, .rows = "1|0",
-         .warnings = {"DynamoDB"});
-    PLAY(TABLE, .records = {"1 {'data':{},'beforeData':null,'headers':{}}"}, .rows = "1|0",
-         .warnings = {"Qlik"});
-    PLAY(TABLE, .records = {"1 {'action':'I','schema':'s','table':'t','columns':[]}"},
-         .rows = "1|0", .warnings = {"wal2json"});
-    PLAY("(data)", .settings.key = TABLE_KEY_KEY, .records = {"- " MAXWELL}, .rows = "'{'a':1}'",
-         .warnings = {"Maxwell"});
-    PLAY("(id TEXT PRIMARY KEY, after)", .records = {"[1] {'after':null}"}, .rows = "'[1]'|NULL",
-         .warnings = {"CockroachDB"});
+    PLAY(TABLE, .records = {"1 " CANAL}, .rows = "", .refused = "Canal");
+    PLAY(TABLE, .records = {"1 " MAXWELL}, .rows = "", .refused = "Maxwell");
+    PLAY(TABLE, .records = {"1 " GOLDENGATE}, .rows = "", .refused = "GoldenGate");
+    PLAY(TABLE, .records = {"1 {'data':{},'metadata':{'record-type':'data'}}"}, .rows = "",
+         .refused = "DMS");
+    PLAY(TABLE, .records = {"1 {'operationType':'delete','documentKey':{}}"}, .rows = "",
+         .refused = "change streams");
+    PLAY(TABLE, .records = {"1 {'eventName':'REMOVE','dynamodb':{}}"}, .rows = "",
+         .refused = "DynamoDB");
+    PLAY(TABLE, .records = {"1 {'data':{},'beforeData':null,'headers':{}}"}, .rows = "",
+         .refused = "Qlik");
+    PLAY(TABLE, .records = {"1 {'action':'I','schema':'s','table':'t','columns':[]}"}, .rows = "",
+         .refused = "wal2json");
+    PLAY("(data)", .settings.key = TABLE_KEY_KEY, .records = {"- " MAXWELL}, .rows = "",
+         .refused = "Maxwell");
+    PLAY("(id TEXT PRIMARY KEY, after)", .records = {"[1] {'after':null}"}, .rows = "",
+         .refused = "CockroachDB");
 }
 
-static void a_log_of_events_and_an_ordinary_row_get_no_warning(void **state)
+static void a_log_of_events_and_an_ordinary_row_go_on(void **state)
 {
     (void)state;
-    PLAY("(data, type)", .records = {"1 " MAXWELL}, .rows = "'{'a':1}'|'delete'");
+    PLAY("(data, type)", .settings.exclude = "database, table, ts", .records = {"1 " MAXWELL},
+         .rows = "'{'a':1}'|'delete'");
     PLAY("(id INTEGER PRIMARY KEY, after, op, data)", .settings.key = TABLE_KEY_KEY,
          .records = {"1 {'after':null,'op':'x','data':2}"}, .rows = "1|NULL|'x'|2");
 }
@@ -76,7 +76,7 @@ static void a_record_that_only_resembles_the_first_one_is_looked_at_anew(void **
     PLAY("(a, ab)", .records = {"1 {'ab':1}", "2 {'a':2}"}, .rows = "NULL|1; 2|NULL");
     PLAY("(a, b)", .records = {"1 {'a':1,'a':2,'b':3}", "2 {'a':4,'a':5,'b':6}"},
          .rows = "1|3; 4|6", .warnings = {"the same field twice"});
-    PLAY(TABLE, .settings.key = TABLE_KEY_KEY,
+    PLAY(TABLE, .settings = {.key = TABLE_KEY_KEY, .exclude = "after, source, op, region"},
          .records = {"1 {'after':1,'source':2,'op':3,'region':4}", "2 " EXTENDED}, .rows = "1|0",
          .refused = "more members");
 }
@@ -85,9 +85,9 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_copy_refuses_debeziums_other_forms),
-        cmocka_unit_test(a_table_that_has_the_envelopes_goes_on_with_a_warning),
-        cmocka_unit_test(the_forms_of_other_tools_are_named_once),
-        cmocka_unit_test(a_log_of_events_and_an_ordinary_row_get_no_warning),
+        cmocka_unit_test(a_copy_of_the_envelopes_is_refused),
+        cmocka_unit_test(the_forms_of_other_tools_are_refused_by_name),
+        cmocka_unit_test(a_log_of_events_and_an_ordinary_row_go_on),
         cmocka_unit_test(a_record_that_only_resembles_the_first_one_is_looked_at_anew),
     };
 

@@ -137,12 +137,12 @@ static void a_warning_of_an_event_comes_again_after_an_hour(void **state)
     (void)state;
     warnings_renew(5);
     warning_mute(WARN_REPEATED_EVENTS, 1);
-    warning_mute(WARN_UNKNOWN_ENVELOPE, 1);
+    warning_mute(WARN_PLACEHOLDER, 1);
     warnings_renew(HOUR_MS + 4);
     assert_false(warning_is_due(WARN_REPEATED_EVENTS, 1));
     warnings_renew(HOUR_MS + 5);
     assert_true(warning_is_due(WARN_REPEATED_EVENTS, 1));
-    assert_false(warning_is_due(WARN_UNKNOWN_ENVELOPE, 1));
+    assert_false(warning_is_due(WARN_PLACEHOLDER, 1));
 }
 
 int main(void)

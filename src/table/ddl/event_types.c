@@ -3,13 +3,11 @@
 #include "base/hash.h"
 #include "base/strbuf.h"
 #include "formats/avro.h"
-#include "table/ddl/ddl.h"
 
 #include <inttypes.h>
 
 enum {
     SEEN_MAX = 20000, /* later fields aren't remembered */
-    SEEN_A_NAME = 0,  /* stands in `seen` beside the hash of the first type's name */
     HASH_DIGITS = 16,
     IS_BYTES = 1,         /* the lowest bit of a field's hash; without it, the field is a string */
     UNIONS_DEPTH_MAX = 3, /* a union may have itself inside */
@@ -43,37 +41,6 @@ char *event_types_write(const struct event_types *types)
 static uint64_t hash_name(uint64_t hash, const char *name)
 {
     return bytes_fnv(hash, (struct bytes){.at = name, .size = (int64_t)strlen(name) + 1});
-}
-
-/* ---- the name of a type ---- */
-
-static void event_types_check_name(struct event_types *types, const struct table_def *def,
-                                   const struct change *change)
-{
-    const uint64_t name = hash_name(BYTES_FNV_FIRST, change->schema_name);
-    struct ddl ddl = {0};
-    char *statement = NULL;
-
-    if (hash_set_add(&types->seen, SEEN_A_NAME)) {
-        hash_set_add(&types->seen, name);
-        types->has_changed = true;
-    }
-    if (hash_set_has(&types->seen, name) ||
-        !warning_is_due(WARN_UNKNOWN_EVENT_TYPE, def->subject)) {
-        return;
-    }
-    if (ddl_add_part(&ddl, def, def->dialect, FROM_SCHEMA)) {
-        statement = ddl_statement(&ddl, def, def->name, def->dialect);
-    }
-    warning_say(WARN_UNKNOWN_EVENT_TYPE, def->subject,
-                "%s doesn't tell the types of its events, and '%s' has several, such as %.200s. "
-                "%sTo keep them from now on, %s%s",
-                def->name, change->topic, change->schema_name,
-                def->dialect->is_ledger ? DIALECT_STOP_FIRST : "",
-                statement != NULL ? "run: " : "fill a new table with another job.name",
-                statement != NULL ? statement : "");
-    free(statement);
-    ddl_deinit(&ddl);
 }
 
 /* ---- strings and bytes ---- */
@@ -181,11 +148,6 @@ void event_types_observe(struct event_types *types, const struct table_def *def,
 
     if (!def->is_appended || change->schema_name == NULL) {
         return;
-    }
-    /* With Connect's envelope, kafka_raw has the whole schema. An exclusion leaves it empty. */
-    if (def->parts[FROM_SCHEMA] == NULL &&
-        (change->is_decoded || (def->map != NULL && def->map->may_exclude))) {
-        event_types_check_name(types, def, change);
     }
     if (change->is_decoded && change->row.type != NULL) {
         event_types_check_fields(types, def, change,

@@ -1,10 +1,8 @@
 /* With output.table.rules = append, events of different types must not give equal rows in silence.
- * That could happen in two ways:
+ * That could happen if a field was a string and is bytes now, or the reverse. Inside JSON, both are
+ * strings.
  *
- *   - The table has no column kafka_schema, and the topic has two types of events.
- *   - A field was a string and is bytes now, or the reverse. Inside JSON, both are strings.
- *
- * No single record shows either. So the job remembers the types of each topic, also in the ledger:
+ * No single record shows that. So the job remembers the types of each topic, also in the ledger:
  * a job that runs once an hour may see one type in each run. Main thread. */
 #ifndef EVENT_TYPES_H
 #define EVENT_TYPES_H
@@ -14,7 +12,7 @@
 
 /* Of one topic. Zero at first. */
 struct event_types {
-    struct hash_set seen;    /* the first type's name; each field that was a string, or bytes */
+    struct hash_set seen;    /* each field that was a string, or bytes */
     struct hash_set checked; /* the types whose fields are in `seen`, by their addresses */
     bool has_changed;        /* since event_types_reset */
 };

@@ -2,6 +2,7 @@
  * if it can. If the columns then don't give the whole value back, kafka_raw gets it, too. */
 #include "table/row/row_builder.h"
 
+#include "base/hash_set.h"
 #include "base/log.h"
 #include "table/value/cell_fit.h"
 #include "table/def/table_form.h"
@@ -30,17 +31,19 @@ static void appending_need_raw(struct appending *appending, const char *field, c
     appending->why = why;
 }
 
-/* The same for a value that a query of the columns misses. `subject`: of the warning. */
-static void appending_warn_of_raw(struct appending *appending, uint64_t subject, const char *field,
+/* The same for a value that a query of the columns misses. The notice comes once for each
+ * `subject` and reason. */
+static void appending_tell_of_raw(struct appending *appending, uint64_t subject, const char *field,
                                   const char *why)
 {
+    static struct hash_set told; /* of the process, as the log is */
     const struct table_def *def = appending->builder->def;
 
     appending_need_raw(appending, field, why);
-    if (!appending->may_exclude && def->parts[FROM_RAW] != NULL) {
-        warning_say(WARN_RAW_VALUE, subject ^ warning_subject(why),
-                    "%s: %.*s: %s. The column kafka_raw has the whole value of such a record",
-                    def->name, err_fit(field, 100), field, why);
+    if (!appending->may_exclude && def->parts[FROM_RAW] != NULL &&
+        hash_set_add(&told, subject ^ warning_subject(why))) {
+        log_notice("%s: %.*s: %s. The column kafka_raw has the whole value of such a record",
+                   def->name, err_fit(field, 100), field, why);
     }
 }
 
@@ -196,10 +199,10 @@ static bool appending_fill_field(struct appending *appending, struct cell *cell,
         }
     }
     if (fit != FIT_EXACT && appending->size > FIELDS_BYTES_MAX) {
-        appending_warn_of_raw(appending, builder->def->subject, "value",
+        appending_tell_of_raw(appending, builder->def->subject, "value",
                               "too many fields for one row");
     } else if (fit != FIT_EXACT) {
-        appending_warn_of_raw(appending, column->subject, column->name,
+        appending_tell_of_raw(appending, column->subject, column->name,
                               "the column can't keep a value as it is");
     } else if (column_respells(builder->def, column, cell, field.type) && !appending->may_exclude) {
         appending_need_raw(appending, column->name, "the column has another type");
@@ -244,7 +247,7 @@ static bool appending_fill_column(struct appending *appending, size_t index)
     }
     cell_choose_bytes(cell, column);
     if (has_value) {
-        appending_warn_of_raw(appending, column->subject, column->name,
+        appending_tell_of_raw(appending, column->subject, column->name,
                               "the column of that name isn't for a field");
     }
     return true;
@@ -264,7 +267,7 @@ static void appending_check_names(struct appending *appending)
     for (size_t i = 0; i < row->extra_count; i++) {
         if (!yyjson_is_null(yyjson_obj_iter_get_val(row->extras[i])) &&
             !(may_add && field_map_may_add(def, row->extras[i]))) {
-            appending_warn_of_raw(appending, def->subject, change_json_name(row->extras[i]),
+            appending_tell_of_raw(appending, def->subject, change_json_name(row->extras[i]),
                                   "the field gets no column");
         }
     }
@@ -279,12 +282,12 @@ static void appending_check_names(struct appending *appending)
                    (def->map == NULL ||
                     !mapping_lists(&def->map->scope, builder->source->settings->rename,
                                    change_json_name(name)))) {
-            appending_warn_of_raw(appending, def->subject, change_json_name(name),
+            appending_tell_of_raw(appending, def->subject, change_json_name(name),
                                   "the name is too long for a column");
         }
     }
     if (count != names.max) {
-        appending_warn_of_raw(appending, def->subject, "value", "two fields have one name");
+        appending_tell_of_raw(appending, def->subject, "value", "two fields have one name");
     }
 }
 
@@ -302,11 +305,11 @@ static void appending_check_value(struct appending *appending)
         }
         if (change->op == CHANGE_DELETE && change_part_is_null(&change->row) &&
             !change_part_is_null(&change->key) && !appending->may_exclude) {
-            appending_warn_of_raw(appending, appending->builder->def->subject, "key",
+            appending_tell_of_raw(appending, appending->builder->def->subject, "key",
                                   "it has no fields, so the row of a delete has none either");
         }
         if (appending->hides_op) {
-            appending_warn_of_raw(appending, appending->builder->def->subject, "op",
+            appending_tell_of_raw(appending, appending->builder->def->subject, "op",
                                   "the row's field hides the event's op. Give it another column "
                                   "with output.table.rename");
         }

@@ -121,12 +121,14 @@ bool target_takes_form(struct target *target, const struct table_settings *setti
         free(why);
         return false;
     }
-    if (def == NULL || (keeps_envelope && !is_copy && row_usual_key(def, settings) == NULL)) {
-        return true;
+    if (!is_copy &&
+        (def == NULL || (row_usual_key(def, settings) == NULL &&
+                         (keeps_envelope || field_map_excludes(def->map, form->members[0]))))) {
+        return true; /* a log of events */
     }
-    warning_say(WARN_UNKNOWN_ENVELOPE, def->subject,
-                "%s: the job doesn't read %s. It takes each envelope for a row, so a delete "
-                "event deletes nothing. %s",
-                def->name, form->name, form->advice);
-    return true;
+    return row_refuse_table(row,
+                            "%s: the job doesn't read %s, so a delete event would delete nothing. "
+                            "%s. Or keep each event as a row, with a new table and job.name, and: "
+                            "output.table.rules = append",
+                            target->name, form->name, form->advice);
 }

@@ -86,7 +86,8 @@ def browser(tmp_path):
 
 @pytest.mark.parametrize("message, fix", [
     ("the ledger is stale", "reconcile"),
-    ("2027-01-01T03:01:13.730Z warning: orders doesn't tell the types of its events, and 'orders' has several", "Run the printed statement"),
+    ("2027-01-01T03:01:13.730Z warning: orders: the column body gets Debezium's placeholder for a large value, as each record is a new row",
+     "REPLICA IDENTITY FULL"),
     ("orders.db: its WAL has grown to 900 MiB", "End long reads")])
 def test_a_search_for_a_message_finds_its_fix(address, browser, message, fix):
     browser.open(f"{address}/src/man/oncesink-tables.7/")

@@ -40,8 +40,9 @@ class EventLine(Line):
         self.send(*((key and key.encode(), value and value.encode()) for key, value in events))
 
     def warnings(self, *words):
-        """Runs the job. Leaves out the warning of an address on the command line."""
-        return re.findall(r"^\S+ warning: (?!--set output.database)(.*)", self.run(*words), re.M)
+        """Runs the job. Leaves out the warning of an address on the command line. Notices of what no column gets count."""
+        return re.findall(r"^\S+ (?:warning: (?!--set output.database)|notice: (?=.*(?:kafka_raw has|records' headers|fits no topic)))(.*)",
+                          self.run(*words), re.M)
 
     def append(self, *words):
         return self.warnings("--append", *self.formats, *words)
@@ -809,17 +810,16 @@ def test_a_table_of_0_8_keeps_a_field_kafka_schema_in_kafka_raw(line):
     assert line.column("kafka_schema") == ["a.Made"] and line.column("kafka_raw") != [None]
 
 
-def test_the_printed_statement_lets_a_table_tell_the_types(line):
+def test_a_new_column_kafka_schema_lets_a_table_tell_the_types(line):
     made, sold = (avro(record(name, id="int", ratio="float", note="string")) for name in ("a.Made", "a.Sold"))
     value = {"id": 1, "ratio": 0.5, "note": "x"}
     create_old_table(line)
     line.flags.append("-Xoutput.create.columns=false")
     line.write(made, value, value)
     assert line.append() == []
-    line.write(sold, value, value, value)       # this process sees no other type
-    statement, = statements(line.append())
-    assert "kafka_schema" not in line.rows()[0]
-    line.execute(statement)
+    line.write(sold, value, value, value)
+    assert line.append() == [] and "kafka_schema" not in line.rows()[0]
+    line.execute("ALTER TABLE t ADD COLUMN kafka_schema text")
     line.write(made, value)
     line.write(sold, value)
     assert line.append() == []

@@ -39,11 +39,13 @@ def new_table(new_case, database):
 
 
 def start_behind_gate(case, database, **how):
-    """Returns once the second batch's rows are made: the warning of a field without a column comes then."""
-    database.run(GATE)
-    case.feed(*[(None, {"n": n, **({"late": 1} if n == 15 else {})}) for n in range(30)])
+    """Returns once the second batch's rows are made: the warning of a placeholder comes then."""
+    database.run(f"ALTER TABLE t ADD late text; {GATE}")
+    lacking = {"op": "c", "before": None, "after": {"n": 15, "late": "__debezium_unavailable_value"}}
+    case.service.settings["output.table.key"] = "none"
+    case.feed(*[(None, lacking if n == 15 else {"n": n}) for n in range(30)])
     case.service.start("--until-end", **how)
-    case.service.await_log(r"\blate\b")
+    case.service.await_log("the column late gets")
 
 
 @BOTH_KINDS

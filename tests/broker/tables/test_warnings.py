@@ -109,7 +109,6 @@ DEFAULTS = Job({}, {
     "REPEATED_KEY_CHANGE": Cause("@: Debezium has repeated a change of a primary key", f"{ID}, body text", [
         ({"id": 2}, event("d", None, {"id": 2}, lsn=30)),
         ({"id": 2}, event("c", {"id": 2, "body": UNAVAILABLE}, lsn=20), {"__debezium.oldkey": ONE})]),
-    "UNKNOWN_ENVELOPE": Cause("@: the job doesn't read Maxwell's", "type text", value(data=ONE, database="d", table="t", type="delete", ts=1)),
     "SURPLUS_KEY_FIELD": Cause("@: a record's key has the field b", ID, [({"id": 1, "b": 2}, ONE)]),
     "CONTRADICTED_KEY": Cause("@: a record's key is 2, but", ID, [("2", ONE)]),
     "SERIAL_KEY": Cause("@: records with the same key take", "id serial PRIMARY KEY, a int", [("7", {"a": 1})] * 2),
@@ -216,10 +215,7 @@ JOBS = {
         "TABLE_WITHOUT_KEY": Cause("t is created with only the kafka_ columns", None, value(a=1)),
     }),
     "Avro": Job(table(rules="append") | CREATE | {"value.format": "avro:a.avsc"}, files={"a.avsc": AVRO}, earlier={"value.format": None}, causes={
-        "UNKNOWN_EVENT_TYPE": Cause("@ doesn't tell the types of its events", "a text, kafka_schema text GENERATED ALWAYS AS (a) STORED",
-                                    [(None, PAID), (None, SENT)]),
         "LATER_FORMAT": Cause("value.format is new, but the rows", None, [], before=[(None, SENT)]),
-        "RAW_VALUE": Cause("@: .*kafka_raw has the whole value", "a int", [(None, PAID)]),
         "DROPPED_HEADERS": Cause("@ doesn't get the records' headers", None, [(None, PAID, {"ce_type": "Paid"})]),
     }),
     "Avro that evolves": Job(table(rules="append") | CREATE | {"value.format": "avro:bytes.avsc"}, earlier={"value.format": "avro:string.avsc"}, files={
