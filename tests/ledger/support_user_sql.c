@@ -184,6 +184,9 @@ static const char *run_all(struct ledger *ledger, const struct config *config,
 
     answer[0] = '\0';
     batch.definition.input_count = job->is_one_partition ? 1 : 2;
+    while (batch.ranges[batch.range_count - 1].input >= batch.definition.input_count) {
+        batch.range_count--;
+    }
     if (!pipeline_compile(config, source, ledger, SQL_TIME_MS, &pipeline, &err)) {
         say(answer, "%s", err.text);
         return answer;
