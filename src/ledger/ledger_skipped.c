@@ -93,3 +93,19 @@ int64_t ledger_skipped_pass(const struct ledger_skipped *skipped, const char *to
     }
     return offset;
 }
+
+/* A ledger that has followed another one doesn't count that one's records. */
+bool ledger_skipped_has_read(struct ledger *ledger, const struct ledger_input *input, bool *has_out,
+                             struct err *err)
+{
+    int64_t followed_ms = 0;
+    int64_t records = 0;
+    bool ok = input->next_offset == input->began_offset ||
+              (ledger_followed_when(ledger, &followed_ms, err) &&
+               ledger_ask(ledger, &records, err,
+                          "SELECT records FROM oncesink_input WHERE topic = ? AND partition = ?",
+                          input->topic, input->partition));
+
+    *has_out = records > 0 || followed_ms > 0;
+    return ok;
+}

@@ -21,6 +21,10 @@ struct ledger_skipped {
 MUST_CHECK bool ledger_skipped_put(struct ledger *ledger, const struct ledger_input *input,
                                    const char *reason, int64_t wall_ms, struct err *err);
 
+/* The job has read records of the partition. An offset that has only jumped doesn't count. */
+MUST_CHECK bool ledger_skipped_has_read(struct ledger *ledger, const struct ledger_input *input,
+                                        bool *has_out, struct err *err);
+
 /* [txn] The partition's skipped ranges were those of a deleted topic. Their jumps stay. */
 MUST_CHECK bool ledger_skipped_forget(struct ledger *ledger, const struct ledger_input *input,
                                       struct err *err);

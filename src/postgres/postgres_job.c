@@ -388,19 +388,39 @@ bool postgres_job_find_other(struct postgres *postgres, const struct config *con
     return true;
 }
 
+/* The statement only lets that job's row forget its tables, so it can't harm that job. */
+static char *job_tell_ahead(const struct config *config, const char *other, int64_t offset,
+                            const struct shared_offset *ours)
+{
+    char *name = postgres_quote_text(other);
+    char *text = mem_print(
+        "job '%s' is at offset %" PRId64 " of '%s'[%d], and this job only at %" PRId64
+        ". Both fill the same table from that topic. %s. If this job shall write those records "
+        "anyway, stop that job, and run: UPDATE oncesink_job SET offsets = offsets #- CASE ledger "
+        "WHEN '" SHARED "' THEN '{tables}'::text[] ELSE '{0,tables}' END WHERE job = %s;",
+        other, offset, ours->topic, (int)ours->partition, ours->next_offset,
+        config->start_takeover ? "Before a new job's first start, give the connector the old job's "
+                                 "offsets, as in oncesink-jdbc(7)"
+                               : "Continue with that job, or empty the table, or fill another one",
+        name);
+
+    free(name);
+    return text;
+}
+
 bool postgres_job_find_ahead(struct postgres *postgres, const struct config *config,
                              const char *tables, const struct shared_offsets *next,
-                             char **warning_out, struct err *err)
+                             char **fault_out, struct err *err)
 {
-    enum { JOB, TOPIC, PARTITION, OFFSET };
+    enum { JOB, TOPIC, PARTITION, OFFSET, TOPIC_ID };
     static const char MAY_READ[] =
         "SELECT has_table_privilege(to_regclass('oncesink_job'), 'SELECT'), "
         "has_table_privilege(to_regclass('oncesink_offset'), 'SELECT')";
-    static const char OF_SHARED[] =
-        "UNION ALL SELECT topic, partition, next_offset FROM oncesink_offset WHERE job = j.job";
+    static const char OF_SHARED[] = "UNION ALL SELECT topic, partition, next_offset, topic_id FROM "
+                                    "oncesink_offset WHERE job = j.job";
     char *sql;
 
-    *warning_out = NULL;
+    *fault_out = NULL;
     if (!postgres_run(postgres, mem_text(MAY_READ), err)) {
         return false;
     }
@@ -409,30 +429,26 @@ bool postgres_job_find_ahead(struct postgres *postgres, const struct config *con
     }
     sql = mem_print("SELECT job, o.* FROM oncesink_job j, LATERAL (SELECT * FROM "
                     "jsonb_to_recordset(CASE ledger WHEN '" SHARED "' THEN '[]' ELSE offsets END) "
-                    "AS i (topic text, partition int, \"offset\" bigint) %s) o "
-                    "WHERE %s OR (job, topic) IN (SELECT job, t ->> 'topic' "
+                    "AS i (topic text, partition int, \"offset\" bigint, topic_id text) %s) o "
+                    "WHERE (job, topic) IN (SELECT job, t ->> 'topic' "
                     "FROM oncesink_job, jsonb_array_elements(" TABLES_SQL ") t "
                     "WHERE t IN (SELECT jsonb_array_elements('%s'))) ORDER BY written DESC, 2, 3",
-                    postgres_is_true(postgres, 0, 1) ? OF_SHARED : "",
-                    config->start_takeover ? TABLES_SQL " = '[]'" : "false", tables);
+                    postgres_is_true(postgres, 0, 1) ? OF_SHARED : "", tables);
     if (!postgres_run(postgres, sql, err)) {
         return false;
     }
-    for (int row = 0; *warning_out == NULL && row < postgres_row_count(postgres); row++) {
+    for (int row = 0; *fault_out == NULL && row < postgres_row_count(postgres); row++) {
         const char *other = postgres_text(postgres, row, JOB);
+        const char *id = postgres_text(postgres, row, TOPIC_ID);
         const int64_t offset = postgres_number(postgres, row, OFFSET);
         const struct shared_offset *ours =
             shared_offsets_find(next, postgres_text(postgres, row, TOPIC),
                                 (int32_t)postgres_number(postgres, row, PARTITION));
 
-        if (ours != NULL && offset > ours->next_offset && strcmp(other, config->job_name) != 0) {
-            *warning_out = mem_print(
-                "job '%s' is at offset %" PRId64 " of '%s'[%d], and this job only at %" PRId64
-                ". %s",
-                other, offset, ours->topic, (int)ours->partition, ours->next_offset,
-                config->start_takeover ? "Before a new job's first start, give the connector the "
-                                         "old job's offsets, as in oncesink-jdbc(7)"
-                                       : "Both fill the same table from that topic");
+        /* Another cluster may have a topic of the same name. */
+        if (ours != NULL && offset > ours->next_offset && strcmp(other, config->job_name) != 0 &&
+            (id[0] == '\0' || ours->topic_id[0] == '\0' || strcmp(id, ours->topic_id) == 0)) {
+            *fault_out = job_tell_ahead(config, other, offset, ours);
         }
     }
     return true;

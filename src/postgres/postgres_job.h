@@ -139,11 +139,11 @@ MUST_CHECK bool postgres_job_find_other(struct postgres *postgres, const struct 
                                         int64_t table, char **job_out, struct err *err);
 
 /* Finds another job that is beyond the offsets `next`, and that fills one of `tables` (as in struct
- * postgres_job). At a takeover, a job that has stored no tables counts, too. It skips what the role
- * may not read. The caller frees the warning; NULL = there is no such job. */
+ * postgres_job). It skips what the role may not read. The caller frees the text, which names the
+ * job and the ways out; NULL = there is no such job. */
 MUST_CHECK bool postgres_job_find_ahead(struct postgres *postgres, const struct config *config,
                                         const char *tables, const struct shared_offsets *next,
-                                        char **warning_out, struct err *err);
+                                        char **fault_out, struct err *err);
 
 /* Instead of postgres_job_commit: stores that the job is shared from now on, and commits. A process
  * that runs alone stops when it reads the row. `key` and `mapping`, which may be NULL, are for a

@@ -179,6 +179,26 @@ bool postgres_offset_has_upsert(struct postgres *postgres, const char *job, cons
     return ok;
 }
 
+bool postgres_offset_had_table(struct postgres *postgres, const char *job,
+                               const struct strlist *topics, bool *had_out, struct err *err)
+{
+    char *name = postgres_quote_text(job);
+    bool ok = postgres_run(
+        postgres,
+        mem_print("SELECT DISTINCT topic FROM oncesink_offset JOIN oncesink_job USING (job) WHERE "
+                  "job = %s AND next_offset > 0 AND offsets -> 'tables' @> "
+                  "jsonb_build_array(jsonb_build_object('topic', topic))",
+                  name),
+        err);
+
+    *had_out = false;
+    for (int i = 0; ok && i < postgres_row_count(postgres); i++) {
+        *had_out |= strlist_has(topics, postgres_text(postgres, i, 0));
+    }
+    free(name);
+    return ok;
+}
+
 /* A separate statement reads the rows: only its new snapshot has the entries of a transaction that
  * the UPDATE has waited for. */
 bool postgres_offset_acquire(struct postgres *postgres, const char *job,

@@ -57,6 +57,11 @@ MUST_CHECK bool postgres_offset_has_upsert(struct postgres *postgres, const char
                                            const char *table, const struct strlist *topics,
                                            bool had_batch, bool *has_out, struct err *err);
 
+/* The job has read one of these topics while that had a table. */
+MUST_CHECK bool postgres_offset_had_table(struct postgres *postgres, const char *job,
+                                          const struct strlist *topics, bool *had_out,
+                                          struct err *err);
+
 /* ---- inside a transaction of postgres_job_begin ---- */
 
 /* The partitions have these offsets and topic ids from now on, and no owner. */

@@ -173,10 +173,9 @@ MUST_CHECK bool user_sql_create(struct user_sql *sql, struct user_sql_names *nam
 /* ERR_SETTINGS: output.table can't fill a table of that name. `is_new`: it isn't there yet. */
 MUST_CHECK bool user_sql_check_name(const char *table, bool is_new, struct err *err);
 
-/* [txn] Runs that CREATE TABLE for output.table. `tell`: warn if the job has read records
- * before. */
+/* [txn] Runs that CREATE TABLE for output.table. */
 MUST_CHECK bool user_sql_make_table(struct user_sql *sql, const char *table, const char *statement,
-                                    bool tell, int64_t wall_ms, struct err *err);
+                                    int64_t wall_ms, struct err *err);
 
 /* *type_out and *text_out: NULL = nothing has that name; else the caller's to free. */
 MUST_CHECK bool user_sql_find(struct ledger *ledger, const char *name, char **type_out,

@@ -12,7 +12,6 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "table/def/warning.h"
 #include "table/target/target.h"
 
 #include <inttypes.h>
@@ -286,8 +285,7 @@ static const char *table_topic(const struct targets *targets, const char *table)
     return NULL;
 }
 
-/* Warns that a new table lacks the records that the job has read so far. It may have been dropped
- * by accident, and SQLite creates it again in silence. */
+/* Tells that a new table of the user's SQL lacks the records that the job has read so far. */
 static bool tell_new_table(struct user_sql *sql, const char *table, int64_t wall_ms,
                            struct err *err)
 {
@@ -304,11 +302,10 @@ static bool tell_new_table(struct user_sql *sql, const char *table, int64_t wall
                         "SELECT min(sum(records), ?) FROM oncesink_batch", records);
     }
     if (ok && records > 0) {
-        warning_say(WARN_LATE_LEDGER_TABLE, 0,
-                    "%s: the table %s is new and empty; the job has already read %" PRId64
-                    " records, which won't come into it. If some belong there, fill it from the "
-                    "beginning: %s",
-                    sql->file, table, records, advice_command("restart-from-beginning").text);
+        log_notice("%s: the table %s is new and empty; the job has already read %" PRId64
+                   " records, which won't come into it. If some belong there, fill it from the "
+                   "beginning: %s",
+                   sql->file, table, records, advice_command("restart-from-beginning").text);
         ok = ledger_event(sql->ledger, EVENT_OPERATOR, 0, wall_ms, err,
                           "%s: the table %s is new; %" PRId64
                           " records that the job had read before aren't in it",
@@ -516,13 +513,12 @@ bool user_sql_check_name(const char *table, bool is_new, struct err *err)
     return true;
 }
 
-bool user_sql_make_table(struct user_sql *sql, const char *table, const char *statement, bool tell,
+bool user_sql_make_table(struct user_sql *sql, const char *table, const char *statement,
                          int64_t wall_ms, struct err *err)
 {
     char *type = NULL;
     char *there = NULL;
-    bool ok = user_sql_check_name(table, true, err) &&
-              user_sql_find(sql->ledger, table, &type, &there, err);
+    bool ok = user_sql_find(sql->ledger, table, &type, &there, err);
 
     if (ok && type != NULL && strcmp(type, "view") == 0 && is_short_view(table)) {
         ok = give_way(sql, table, wall_ms, err);
@@ -537,5 +533,5 @@ bool user_sql_make_table(struct user_sql *sql, const char *table, const char *st
     }
     free(type);
     free(there);
-    return ok && (!tell || tell_new_table(sql, table, wall_ms, err));
+    return ok;
 }

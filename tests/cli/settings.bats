@@ -398,10 +398,11 @@ NAMES
     done
 }
 
-@test "a table that is created without the key that the job needs gets a warning" {
+@test "no table is created without the key that the job needs" {
     printf '%s\n' bootstrap.servers=127.0.0.1:1 input.topics=in output.table=t >t.conf
     run "$oncesinkd" --init --set job.name=keyed --set output.table.key=key t.conf
-    [[ $output == *"t is created with only the kafka_ columns"*"output.create.tables = true"* ]]
+    [ "$status" -eq 78 ]
+    [[ $output == *"needs one with a primary key"*"output.create.tables = true"* ]]
     run "$oncesinkd" --init --set job.name=plain t.conf
     [ "$status" -eq 0 ]
     [[ $output != *warning* ]]

@@ -149,14 +149,14 @@ run_it() {
     [[ $complaints == *"p.sql:2: with output.table the file has CREATE statements only"* ]]
 }
 
-@test "a table of the SQL that isn't output.table's is told of" {
+@test "a table of the SQL that isn't output.table's stops the job" {
     echo 'CREATE TABLE shop (id INTEGER PRIMARY KEY, credit DECIMAL(10,2)) STRICT;' >p.sql
     echo '{"key":"1","payload":{}}' >sample
     run_it --try -X output.table=shop
     [[ $complaints == *"a STRICT table has INTEGER, REAL, TEXT, BLOB and ANY"* ]]
     sed -i 's/DECIMAL(10,2)/REAL/' p.sql
     run_it --try -X output.table=shops
-    [ "$(grep -c 'p.sql defines the table shop, but the records go into a new one, shops: is output.table = shop meant?' <<<"$complaints")" -eq 1 ]
+    [ "$(grep -c 'the table shops .* p.sql defines another one. If that one is meant, set output.table = shop\.' <<<"$complaints")" -eq 1 ]
     run_it --try -X output.table=shop
     [ "$status" -eq 0 ]
     [[ $complaints != *warning* ]]

@@ -80,8 +80,8 @@ static void the_first_record_of_a_key_stays_until_it_is_deleted(void **state)
          .records = {"1 {'a':1,'b':1}", "1 " UPDATE("null", "{'a':2,'b':" LARGE "}")},
          .rows = "1|1|1");
     PLAY(PLAIN, FIRST, .records = {"1 {'a':1}", GOES, COMES("2")}, .rows = "2|2");
-    PLAY("(a)", FIRST, .records = {"1 {'a':1}", "1 {'a':2}"}, .rows = "1; 2",
-         .warnings = {"leaves no duplicate out"});
+    PLAY("(a)", FIRST, .records = {"1 {'a':1}", "1 {'a':2}"}, .rows = "",
+         .refused = "would leave no duplicate out");
 }
 
 static void a_table_that_does_not_suit_the_settings_stops_the_job(void **state)

@@ -269,7 +269,7 @@ static bool database_load_columns(struct database *database, void *arg, struct e
     const struct database_columns columns = database_columns(database);
 
     (void)arg;
-    if (!database_reach(database, err) ||
+    if (!database_reach(database, err) || !database_meet_other_jobs(database, err) ||
         !database_columns_load(&columns, database_batch_to_load(database), err) ||
         !database_publish_sources(database, err)) {
         return false;
@@ -279,9 +279,6 @@ static bool database_load_columns(struct database *database, void *arg, struct e
             return false;
         }
         database->has_warned = true;
-    }
-    if (!database_meet_other_jobs(database, err)) {
-        return false;
     }
     /* Only when staging takes a moment: an open transaction holds back PostgreSQL's vacuum. */
     return database->is_shared || !output_table_is_finished(database->job->pipeline->table) ||

@@ -2,37 +2,100 @@
 
 #include "base/log.h"
 #include "table/def/table_form.h"
-#include "table/def/warning.h"
-#include "table/target/target.h"
+#include "table/target/target_begin.h"
 
 /* ---- the tables as they are ---- */
 
-/* PostgreSQL refuses a write that a policy forbids, but a delete just finds no row. */
-static void columns_warn_of_policies(struct table_def *def, bool marks)
+/* No further policy lifts a restrictive one. */
+#define OPEN_ROWS_SQL                                                                              \
+    "SELECT CASE WHEN EXISTS (SELECT FROM pg_policy WHERE polrelid = t AND NOT polpermissive) "    \
+    "THEN format('ALTER ROLE %%I BYPASSRLS;', current_user) "                                      \
+    "ELSE format('CREATE POLICY %%I ON %%s TO %%I USING (true);', 'oncesink_' || current_user, "   \
+    "t, current_user) END FROM CAST(%lld::oid AS regclass) t"
+
+/* PostgreSQL refuses a write that a policy forbids, but a delete just finds no row. `other_way`
+ * goes into the message. */
+static bool columns_check_policies(struct postgres *postgres, const struct table_def *def,
+                                   bool marks, const char *other_way, struct err *err)
 {
     bool is_soft = marks || def->parts[FROM_DELETED] != NULL;
 
     /* A delete must see its row. A soft delete is an update. */
-    if (def->postgres.limited != NULL &&
-        strpbrk(def->postgres.limited, is_soft ? "rw" : "rd") != NULL) {
-        warning_say(WARN_ROW_SECURITY, def->subject,
-                    "%s has row security, and its policies don't let the job's role see and %s "
-                    "every row. A delete of such a row does nothing, without an error. If records "
-                    "may delete any row, give the role policies with USING (true)",
-                    def->name, is_soft ? "update" : "delete");
+    if (def->postgres.limited == NULL ||
+        strpbrk(def->postgres.limited, is_soft ? "rw" : "rd") == NULL) {
+        return true;
     }
+    return postgres_run(postgres, mem_print(OPEN_ROWS_SQL, (long long)def->postgres.id), err) &&
+           err_set(err, ERR_SETTINGS, 0,
+                   "%s has row security, and its policies don't let the job's role see and %s "
+                   "every row. A delete of such a row would do nothing. %sTo let the role reach "
+                   "all rows, run: %s",
+                   def->name, is_soft ? "update" : "delete", other_way,
+                   postgres_text(postgres, 0, 0));
+}
+
+static bool table_def_has_partitions(const struct table_def *def)
+{
+    bool has = def->postgres.bases != NULL && def->root_name == def->name; /* by an expression */
+
+    for (size_t i = 0; !has && i < def->count; i++) {
+        has = def->columns[i].is_partition_key;
+    }
+    return has;
+}
+
+/* Debezium's snapshot sends each row twice: to its partition's topic, and to the whole table's. */
+static bool columns_check_partitions(const struct database_columns *columns,
+                                     const struct target *whole, const struct table_def *def,
+                                     struct err *err)
+{
+    const struct targets *targets = output_table_targets(columns->pipeline->table);
+    const size_t count = table_def_has_partitions(def) ? targets->count : 0;
+
+    for (size_t i = 0; whole->topics.count > 0 && i < count; i++) {
+        const struct target *target = targets->items[i];
+        const struct table_def *part = postgres_tables_peek(columns->tables, target->name);
+
+        if (part != NULL && part->root_name != part->name && table_def_is_part_of(part, def)) {
+            return err_set(err, ERR_SETTINGS, 0,
+                           "%s is a partition of %s, and the job would fill both, so rows may come "
+                           "twice. If the source publishes with publish_via_partition_root, leave "
+                           "out the partitions' topics. Otherwise leave out the whole table's "
+                           "topic: add %s to input.topics.exclude, or take it out of input.topics",
+                           part->name, def->name, whole->topics.items[0]);
+        }
+    }
+    return true;
+}
+
+/* ERR_SETTINGS: the table would silently lose deletes, or get rows twice. */
+static bool columns_check_target(const struct database_columns *columns,
+                                 const struct target *target, const struct table_def *def,
+                                 struct err *err)
+{
+    const struct table_settings *settings =
+        &output_table_targets(columns->pipeline->table)->config->table;
+    const bool deletes = settings->deletes != TABLE_DELETES_IGNORE &&
+                         (settings->key == TABLE_KEY_KEY || row_usual_key(def, settings) != NULL);
+
+    if ((!deletes ||
+         columns_check_policies(
+             columns->postgres, def, settings->deletes == TABLE_DELETES_MARK,
+             "If no record may delete a row, set output.table.deletes = ignore. ", err)) &&
+        columns_check_partitions(columns, target, def, err)) {
+        return true;
+    }
+    return err->kind == ERR_SETTINGS && target_blame(target, err);
 }
 
 /* After postgres_tables_read. */
 static bool columns_define_target(const struct database_columns *columns, struct target *target,
                                   struct err *err)
 {
-    const struct table_settings *settings =
-        &output_table_targets(columns->pipeline->table)->config->table;
     struct table_def *def = postgres_tables_peek(columns->tables, target->name);
 
-    if (def != NULL && (settings->key == TABLE_KEY_KEY || row_usual_key(def, settings) != NULL)) {
-        columns_warn_of_policies(def, settings->deletes == TABLE_DELETES_MARK);
+    if (def != NULL && !columns_check_target(columns, target, def, err)) {
+        return false;
     }
     if (def != NULL && target->def != NULL && target->def->postgres.id != 0 &&
         def->postgres.id != target->def->postgres.id) {
@@ -42,12 +105,6 @@ static bool columns_define_target(const struct database_columns *columns, struct
         table_def_differs(def, target->def)) {
         log_notice("the columns of the table %s have changed: the job goes on with them",
                    def->name);
-    }
-    if (def == NULL && target->def != NULL && settings->create_tables) {
-        warning_say(WARN_TABLE_GONE, 0,
-                    "the table %s is gone. Its next record creates it again, without the rows that "
-                    "it had",
-                    target->name);
     }
     if (!output_table_define(columns->pipeline->table, target, def == NULL ? NULL : def->text,
                              err)) {
@@ -144,7 +201,7 @@ bool database_columns_load(const struct database_columns *columns, const struct 
         ok = def != NULL ? postgres_table_check(def, &shape->tables[i], err)
                          : postgres_table_refuse_missing(columns->postgres, names[i], err);
         if (ok && def != NULL && rows_have_op_column(&shape->tables[i])) {
-            columns_warn_of_policies(def, false);
+            ok = columns_check_policies(columns->postgres, def, false, "", err);
         }
     }
     free((void *)names);

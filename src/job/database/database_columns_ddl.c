@@ -3,8 +3,8 @@
 
 #include "base/log.h"
 #include "postgres/postgres_job.h"
-#include "table/def/warning.h"
-#include "table/target/near_miss.h"
+#include "postgres/postgres_offset.h"
+#include "table/target/target_begin.h"
 
 #include <assert.h>
 
@@ -96,21 +96,43 @@ static bool columns_begin_creating(const struct database_columns *columns,
     return !*is_done_out || postgres_run(postgres, mem_text("COMMIT"), err);
 }
 
-static bool columns_warn_of_near_tables(struct postgres *postgres, const struct target *target,
-                                        struct err *err)
-{
-    bool ok =
-        postgres_run(postgres,
-                     mem_print("SELECT a.relname, b.relname FROM pg_class a JOIN pg_class b USING "
-                               "(relnamespace) WHERE a.oid = %lld AND b.relkind IN ('r', 'p')",
-                               (long long)target->def->postgres.id),
-                     err);
+/* No row: the schema doesn't exist. */
+#define NEIGHBOURS_SQL                                                                             \
+    "SELECT coalesce(relname, '') FROM pg_namespace n LEFT JOIN pg_class ON relnamespace = n.oid " \
+    "AND relkind IN ('r', 'p') WHERE n.oid = to_regnamespace(coalesce(%s, "                        \
+    "quote_ident(current_schema())))"
 
-    for (int row = 0; ok && row < postgres_row_count(postgres); row++) {
-        near_miss_warn_of_table(target, postgres_text(postgres, row, 0),
-                                postgres_text(postgres, row, 1));
+/* Before a table is created. A member's ledger doesn't know what other processes have written. */
+static bool columns_check_new_table(const struct database_columns *columns,
+                                    const struct target *target, struct err *err)
+{
+    struct postgres *postgres = columns->postgres;
+    const struct output_table *table = columns->pipeline->table;
+    const struct targets *targets = output_table_targets(table);
+    char *schema = target->schema != NULL ? postgres_quote_text(target->schema) : mem_text("NULL");
+    bool is_late = false;
+    bool ok = (columns->is_shared ? postgres_offset_had_table(postgres, targets->config->job_name,
+                                                              &target->topics, &is_late, err)
+                                  : output_table_has_upsert(table, target, &is_late, err)) &&
+              postgres_run(postgres, mem_print(NEIGHBOURS_SQL, schema), err);
+    char *why = is_late ? mem_text(TARGET_IS_LATE) : NULL;
+
+    for (int row = 0; ok && why == NULL && row < postgres_row_count(postgres); row++) {
+        why = target_doubt_name(targets, target, postgres_text(postgres, row, 0));
     }
-    return ok;
+    if (ok && why != NULL) {
+        char *statement = target_statement(targets, target);
+        char *command = target->schema != NULL && postgres_row_count(postgres) == 0
+                            ? mem_print("CREATE SCHEMA %s; %s", target->schema, statement)
+                            : mem_text(statement);
+
+        ok = target_refuse_creation(target, why, command, err);
+        free(command);
+        free(statement);
+    }
+    free(why);
+    free(schema);
+    return ok && output_table_check_expired(table, target, err);
 }
 
 static bool columns_create_for(const struct database_columns *columns, struct target *target,
@@ -129,13 +151,14 @@ static bool columns_create_for(const struct database_columns *columns, struct ta
     if (target->def == NULL && !targets->config->table.create_tables) {
         return database_columns_refuse(targets, target, err);
     }
-    if ((is_new &&
-         !output_table_has_upsert(columns->pipeline->table, target, &target->has_upsert, err)) ||
-        !columns_begin_creating(columns, target, &is_done, err)) {
+    if (!columns_begin_creating(columns, target, &is_done, err)) {
         return false;
     }
     if (is_done) {
         return database_columns_load_target(columns, target, err);
+    }
+    if (is_new && !columns_check_new_table(columns, target, err)) {
+        return false;
     }
     statement = target_statement(targets, target);
     ok = database_columns_run(columns->postgres, target, statement, err) &&
@@ -143,13 +166,6 @@ static bool columns_create_for(const struct database_columns *columns, struct ta
     if (ok) {
         log_notice("%s: %s", setting, statement);
         target_warn_of_new_columns(target, &DIALECT_POSTGRES);
-        if (is_new && target->has_upsert) {
-            warning_say(
-                WARN_LATE_TABLE, 0,
-                "the table %s is new and empty; the records that the job has already read won't "
-                "come into it. If some belong there, fill a new table with another job.name",
-                target->name);
-        }
     } else if (err->kind == ERR_DECISION || err->kind == ERR_CONTENT) {
         const struct err why = *err;
 
@@ -159,8 +175,7 @@ static bool columns_create_for(const struct database_columns *columns, struct ta
     free(statement);
     postgres_tables_invalidate(columns->tables);
     return ok && database_columns_load_target(columns, target, err) &&
-           target_check_created(target, err) &&
-           (!is_new || columns_warn_of_near_tables(columns->postgres, target, err));
+           target_check_created(target, err);
 }
 
 bool database_columns_create(const struct database_columns *columns, struct err *err)

@@ -6,7 +6,6 @@
 #include "base/mem.h"
 #include "base/strbuf.h"
 #include "job/database/second_writer.h"
-#include "table/def/warning.h"
 #include "table/row/row.h"
 
 #include <inttypes.h>
@@ -106,60 +105,83 @@ static bool insert_appends(const struct table_def *def, const struct rows_table 
     return key == NULL || named < key->count;
 }
 
-/* True: one of the job's tables takes a record a second time as a new row. */
-static bool database_appends(struct database *database)
+/* Adds the table to the list if it has rows. Users empty a table to fill it again. */
+static bool table_list_add_filled(struct buffer *list, struct database *database,
+                                  const struct table_def *def, const struct strlist *topics,
+                                  struct err *err)
+{
+    bool has_rows;
+
+    if (!postgres_table_has_values(database->postgres, def, NULL, &has_rows, err)) {
+        return false;
+    }
+    for (size_t i = 0; has_rows && i < topics->count; i++) {
+        table_list_add(list, topics->items[i], def);
+    }
+    return true;
+}
+
+/* The job's tables that take a record a second time as a new row. */
+static bool database_list_appended(struct database *database, struct buffer *list, struct err *err)
 {
     const struct targets *targets = output_table_targets(database->job->pipeline->table);
     const struct rows *shape = pipeline_shape(database->job->pipeline);
-    bool appends = false;
+    const struct config *config = database->job->runtime.config;
+    bool ok = true;
 
-    for (size_t i = 0; targets != NULL && i < targets->count; i++) {
+    for (size_t i = 0; ok && targets != NULL && i < targets->count; i++) {
         const struct table_def *def = database_target_def(database, targets->items[i]);
 
-        appends |= def != NULL && target_appends(def, &targets->config->table);
+        ok = def == NULL || !target_appends(def, &config->table) ||
+             table_list_add_filled(list, database, def, &targets->items[i]->topics, err);
     }
-    for (size_t i = 0; targets == NULL && i < shape->table_count; i++) {
+    for (size_t i = 0; ok && targets == NULL && i < shape->table_count; i++) {
         const struct table_def *def =
             postgres_tables_peek(&database->tables, shape->tables[i].name);
 
-        appends |= def != NULL && insert_appends(def, &shape->tables[i]);
+        ok = def == NULL || !insert_appends(def, &shape->tables[i]) ||
+             table_list_add_filled(list, database, def, &config->input_topics, err);
     }
-    return appends;
+    return ok;
 }
 
 /* A second try under a new name, as at a takeover, may begin before the first one's offsets. */
-static bool database_warn_of_job_ahead(struct database *database, struct err *err)
+static bool database_check_job_ahead(struct database *database, struct err *err)
 {
     const struct job *job = database->job;
     struct shared_offsets next = {0};
-    char *warning = NULL;
-    char *tables = NULL;
+    struct buffer list = {0};
+    char *fault = NULL;
     bool ok;
 
-    if (!second_writer_is_watched(job->runtime.config) &&
-        (job->runtime.identity->settled > 0 || !database_appends(database))) {
+    if (!second_writer_is_watched(job->runtime.config) && job->runtime.identity->settled > 0) {
         return true;
     }
     database_list_held(database, &next);
     for (size_t i = 0; !database->is_shared && i < job->topics.inputs.count; i++) {
         const struct ledger_input *input = &job->topics.inputs.items[i];
         const int64_t range = batch_find_range(&job->active.plan, input->topic, input->partition);
-        const struct shared_offset item = {
+        struct shared_offset item = {
             .topic = input->topic,
             .partition = input->partition,
             .next_offset = range < 0 ? input->next_offset : job->active.plan.ranges[range].from};
 
+        memcpy(item.topic_id, input->topic_id, sizeof(item.topic_id));
         shared_offsets_put(&next, &item);
     }
-    ok = database_list_tables(database, &tables, err) &&
-         postgres_job_find_ahead(database->postgres, job->runtime.config, tables, &next, &warning,
-                                 err);
-    if (warning != NULL) {
-        warning_say(WARN_WRITTEN_TWICE, 0, "rows may be written twice: %s", warning);
+    ok = database_list_appended(database, &list, err);
+    if (ok && list.size > 0) {
+        char *tables = mem_print("[%s]", list.at);
+
+        ok = postgres_job_find_ahead(database->postgres, job->runtime.config, tables, &next, &fault,
+                                     err) &&
+             (fault == NULL ||
+              err_set(err, ERR_SETTINGS, 0, "rows would be written twice: %s", fault));
+        free(tables);
     }
     database->has_seen_jobs = ok && next.count > 0; /* a member begins without partitions */
-    free(warning);
-    free(tables);
+    free(fault);
+    buffer_deinit(&list);
     shared_offsets_deinit(&next);
     return ok;
 }
@@ -167,5 +189,5 @@ static bool database_warn_of_job_ahead(struct database *database, struct err *er
 bool database_meet_other_jobs(struct database *database, struct err *err)
 {
     return (database->has_noted_tables || database_note_tables(database, err)) &&
-           (database->has_seen_jobs || database_warn_of_job_ahead(database, err));
+           (database->has_seen_jobs || database_check_job_ahead(database, err));
 }

@@ -42,8 +42,9 @@ static bool reconfigure_moves_input(const struct ledger_inputs *inputs, const st
 }
 
 /* The offsets belong to the job, so another table gets only the records that are still to come.
+ * The job doesn't create such a table (TARGET_IS_LATE).
  * output.database is a secret: the ledger knows only whether it was set. */
-static bool reconfigure_warn_of_tables(struct runtime *runtime, const char *name, struct err *err)
+static bool reconfigure_note_tables(struct runtime *runtime, const char *name, struct err *err)
 {
     char *now = config_row_shown(runtime->config, config_row(name));
     char *last = NULL;
@@ -72,11 +73,9 @@ static bool reconfigure_warn_of_tables(struct runtime *runtime, const char *name
     if (moves) {
         const struct ledger_setting note = {.name = NOTE_OTHER_TABLES, .value = (char[]){"yes"}};
 
-        warning_say(WARN_OTHER_TABLE, 0,
-                    "%s differs from the last start's, but the job goes on at its offsets. So each "
-                    "table lacks the records that went to the other. For all records, fill a new "
-                    "table with another job.name",
-                    name);
+        log_notice("%s differs from the last start's. The job continues at its offsets, and moves "
+                   "no earlier rows",
+                   name);
         ok = ledger_note_settings(runtime->ledger, &note, 1, clock_wall_ms(&runtime->clock), err);
     }
     ledger_inputs_deinit(&inputs);
@@ -156,8 +155,8 @@ bool reconfigure_note_settings(struct job *job, bool ready, struct err *err)
             (struct ledger_setting){.name = "CRC-32 of the SQL", .value = mem_text(hash)};
     }
     ok =
-        reconfigure_warn_of_tables(runtime, "output.database", err) &&
-        reconfigure_warn_of_tables(runtime, "output.table", err) &&
+        reconfigure_note_tables(runtime, "output.database", err) &&
+        reconfigure_note_tables(runtime, "output.table", err) &&
         reconfigure_warn_of_format(runtime, "key.format", err) &&
         reconfigure_warn_of_format(runtime, "value.format", err) &&
         runtime_commit_warnings(runtime, 0, err) && /* the next start sees no change */

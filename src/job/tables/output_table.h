@@ -92,7 +92,8 @@ MUST_CHECK bool output_table_check_moves(struct output_table *table, const char 
 MUST_CHECK bool output_table_find_form(struct output_table *table, const char *name,
                                        unsigned *form_out, struct err *err);
 
-/* [txn] After a run, before target_warnings_end: notes which tables still wait for a first row. */
+/* [txn] After a run, before target_warnings_end: notes which tables still wait for a first row.
+ * ERR_SETTINGS: the batch has records for a table that had rows, and is gone. */
 MUST_CHECK bool output_table_note_upserts(struct output_table *table, const struct batch_run *run,
                                           struct err *err);
 
@@ -101,6 +102,11 @@ MUST_CHECK bool output_table_note_upserts(struct output_table *table, const stru
 MUST_CHECK bool output_table_has_upsert(const struct output_table *table,
                                         const struct target *target, bool *has_out,
                                         struct err *err);
+
+/* Before the target's table is created. ERR_SETTINGS: it would copy a source's table, but the
+ * topic's first events have expired, and the batch has no snapshot. */
+MUST_CHECK bool output_table_check_expired(const struct output_table *table,
+                                           const struct target *target, struct err *err);
 
 /* After RUN_NEEDS_DDL, before any DDL: near_miss_judge for each target that has one. */
 MUST_CHECK bool output_table_judge_near_misses(struct output_table *table,

@@ -133,7 +133,8 @@ static bool catalog_create(struct output_table *table, struct target *target, in
 {
     assert(table->sqlite != NULL);
     return (target->def != NULL ||
-            output_table_has_upsert(table, target, &target->has_upsert, err)) &&
+            (output_table_has_upsert(table, target, &target->has_upsert, err) &&
+             (target->has_upsert || output_table_check_expired(table, target, err)))) &&
            sqlite_table_run_ddl(table->sqlite, target, wall_ms, err) &&
            output_table_load(table, target, err) && target_check_created(target, err) &&
            target_check(table->targets, target, err) &&

@@ -2,9 +2,12 @@
 #include "job/tables/output_table_internal.h"
 
 #include "config/config_inputs.h"
+#include "config/config_table.h"
 #include "ledger/ledger_form.h"
+#include "ledger/ledger_skipped.h"
 #include "ledger/ledger_state.h"
 #include "table/target/near_miss.h"
+#include "table/target/target_begin.h"
 
 /* A table's value is "none" while its records have brought only deletes and bad records. */
 #define STATE_UPSERTS "upserts"
@@ -38,20 +41,16 @@ bool output_table_find_form(struct output_table *table, const char *name, unsign
 static bool output_table_has_batch(const struct output_table *table, const struct strlist *topics,
                                    bool *has_out, struct err *err)
 {
-    struct ledger_inputs inputs;
+    struct ledger_inputs inputs = {0};
+    bool ok = ledger_inputs_load(table->ledger, &inputs, err);
 
-    if (!ledger_inputs_load(table->ledger, &inputs, err)) {
-        return false;
-    }
     *has_out = false;
-    for (size_t i = 0; i < inputs.count; i++) {
-        const struct ledger_input *input = &inputs.items[i];
-
-        *has_out |= input->next_offset != input->began_offset &&
-                    (topics == NULL || strlist_has(topics, input->topic));
+    for (size_t i = 0; ok && !*has_out && i < inputs.count; i++) {
+        ok = (topics != NULL && !strlist_has(topics, inputs.items[i].topic)) ||
+             ledger_skipped_has_read(table->ledger, &inputs.items[i], has_out, err);
     }
     ledger_inputs_deinit(&inputs);
-    return true;
+    return ok;
 }
 
 bool output_table_store_mapping(struct output_table *table, int64_t wall_ms, struct err *err)
@@ -74,10 +73,30 @@ bool output_table_store_mapping(struct output_table *table, int64_t wall_ms, str
     return ok;
 }
 
+/* No delete creates a table. But a table that was only renamed would miss the delete. */
+static bool output_table_check_missing(const struct output_table *table,
+                                       const struct target *target, struct err *err)
+{
+    bool is_gone = false;
+
+    if (!config_shares_database(table->targets->config) &&
+        !output_table_has_upsert(table, target, &is_gone, err)) {
+        return false;
+    }
+    if (!is_gone) {
+        return true;
+    }
+    err_set(err, ERR_SETTINGS, 0,
+            "the table %s doesn't exist, but " TARGET_IS_LATE ". Otherwise create it, or add '%s' "
+            "to input.topics.exclude",
+            target->name, target->topics.items[0]);
+    return target_blame(target, err);
+}
+
 bool output_table_note_upserts(struct output_table *table, const struct batch_run *run,
                                struct err *err)
 {
-    bool ok = true;
+    bool ok = targets_check_side_effects(table->targets, err);
 
     for (size_t i = 0; ok && i < run->batch->range_count; i++) {
         const struct range *range = &run->batch->ranges[i];
@@ -85,6 +104,10 @@ bool output_table_note_upserts(struct output_table *table, const struct batch_ru
             targets_find(table->targets, run->batch->definition.inputs[range->input].topic);
         char *state = NULL;
 
+        if (target->def == NULL && range->from < range->until &&
+            !output_table_check_missing(table, target, err)) {
+            return false;
+        }
         if (target->has_upsert || range->from == range->until) {
             continue;
         }
@@ -114,6 +137,46 @@ bool output_table_has_upsert(const struct output_table *table, const struct targ
         ok = output_table_has_batch(table, &target->topics, has_out, err);
     }
     free(state);
+    return ok;
+}
+
+/* The events so far tell of their source's table, and none of them was a snapshot's. */
+static bool topic_lacks_snapshot(const struct topic_target *topic)
+{
+    const struct source_table *source = &topic->drift.source;
+
+    return drift_is_known(&topic->drift) && source->table != NULL && source->table[0] != '\0' &&
+           source->snapshot.time_ms == 0;
+}
+
+bool output_table_check_expired(const struct output_table *table, const struct target *target,
+                                struct err *err)
+{
+    const struct config *config = table->targets->config;
+    struct ledger_inputs inputs = {0};
+    bool ok;
+
+    /* A log of events needs no snapshot. A member may begin where another process has stopped. */
+    if (config->table.key == TABLE_KEY_NONE || config->table.rules == TABLE_RULES_APPEND ||
+        config->group_share || target->is_compacted || config->given == NULL ||
+        config_row_given(config, config_row("auto.offset.reset"))->origin != NULL) {
+        return true;
+    }
+    ok = ledger_inputs_load(table->ledger, &inputs, err);
+    for (size_t i = 0; ok && i < inputs.count; i++) {
+        const struct ledger_input *input = &inputs.items[i];
+
+        if (input->began_offset > 0 && strlist_has(&target->topics, input->topic) &&
+            topic_lacks_snapshot(targets_find_topic(table->targets, input->topic))) {
+            err_set(err, ERR_SETTINGS, 0,
+                    "the first events of '%s'[%d] have expired, and the next ones aren't a "
+                    "snapshot, so the new table %s would lack rows. Let Debezium take a snapshot, "
+                    "unless the table may lack them. Then set: input.start = earliest",
+                    input->topic, (int)input->partition, target->name);
+            ok = err_about(err, input->topic);
+        }
+    }
+    ledger_inputs_deinit(&inputs);
     return ok;
 }
 

@@ -5,9 +5,11 @@
 #include "base/advice.h"
 #include "base/log.h"
 #include "base/strbuf.h"
+#include "base/text.h"
 #include "formats/json_writer.h"
+#include "table/def/mapping.h"
 #include "table/def/table_form.h"
-#include "table/target/near_miss.h"
+#include "table/target/target_begin.h"
 
 #include <ctype.h>
 #include <strings.h>
@@ -143,6 +145,22 @@ static bool catalog_add_rows(struct ledger *ledger, sqlite3_stmt *row, struct bu
     return ok;
 }
 
+/* The ledger enforces no foreign key. This gives the table's member "cascading": a trigger that
+ * does what other tables' ON DELETE says. A table with a trigger of the user's gets none. */
+static const char CASCADING_SQL[] =
+    "SELECT ',\"cascading\":' || json_quote(printf('CREATE TEMP TRIGGER \"%w_deleted\" AFTER "
+    "DELETE ON \"%w\" BEGIN %s END;', ?1, ?1, group_concat(step, ' '))) FROM ("
+    "SELECT iif(on_delete = 'CASCADE', printf('DELETE FROM \"%w\"', s.name), "
+    "printf('UPDATE \"%w\" SET %s', s.name, group_concat(printf('\"%w\" = NULL', f.\"from\")))) "
+    "|| ' WHERE ' || group_concat(printf('\"%w\" = old.\"%w\"', f.\"from\", coalesce(f.\"to\", "
+    "(SELECT name FROM pragma_table_info(?1) WHERE pk = f.seq + 1))), ' AND ') || ';' AS step "
+    "FROM (SELECT name FROM sqlite_schema WHERE type = 'table' AND sql LIKE '%DELETE%') s, "
+    "pragma_foreign_key_list(s.name) f "
+    "WHERE f.\"table\" = ?1 COLLATE NOCASE AND on_delete IN ('CASCADE', 'SET NULL') AND NOT EXISTS "
+    "(SELECT 1 FROM (SELECT * FROM sqlite_schema UNION ALL SELECT * FROM sqlite_temp_schema) "
+    "WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE AND name NOT GLOB 'oncesink_*') "
+    "GROUP BY s.name, f.id) GROUP BY NULL";
+
 /* If the text defines the table, columns beyond the text's are ignored, unless
  * output.create.columns is set. */
 static bool catalog_read(const struct sqlite_tables *tables, const char *table,
@@ -167,7 +185,9 @@ static bool catalog_read(const struct sqlite_tables *tables, const char *table,
     strbuf_add(&json, "],\"keys\":[");
     ok = ok &&
          catalog_add_rows(ledger, ledger_rows(ledger, err, KEYS_SQL, table, columns), &json, err);
-    strbuf_add(&json, "]}");
+    strbuf_add(&json, "]");
+    ok = ok && catalog_add_rows(ledger, ledger_rows(ledger, err, CASCADING_SQL, table), &json, err);
+    strbuf_add(&json, "}");
     if (ok) {
         *def_out = table_def_new(json.at);
         ok = *def_out != NULL || err_set(err, ERR_SETTINGS, 0,
@@ -329,52 +349,80 @@ static bool catalog_alter(struct sqlite_tables *tables, struct target *target,
     return ledger_undo(ledger, &is_lost, err);
 }
 
-static int catalog_warn_of_near_table(void *arg, int count, char **values, char **names)
+/* *why_out: the reason for target_refuse_creation, for the caller to free; NULL = there is none. */
+static bool catalog_doubt_table(const struct sqlite_tables *tables, const struct target *target,
+                                char **why_out, struct err *err)
 {
-    const struct target *target = arg;
+    const struct user_sql *sql = tables->sql;
+    sqlite3_stmt *row =
+        ledger_rows(sql->ledger, err, "SELECT name FROM sqlite_schema WHERE type = 'table'");
+    char *why = target->has_upsert ? mem_print(TARGET_IS_LATE ". To read all topics again: %s",
+                                               advice_command("restart-from-beginning").text)
+                                   : NULL;
+    char *other;
+    bool ok = true;
 
-    (void)count;
-    (void)names;
-    near_miss_warn_of_table(target, target->name, values[0]);
-    return 0;
+    (void)text_count_columns(sql->text, target->name, &other);
+    if (why == NULL && other != NULL && mapping_has_one_table(tables->targets->config)) {
+        why = mem_print("%s defines another one. If that one is meant, set output.table = %s",
+                        sql->file, other);
+    }
+    while (ledger_next(sql->ledger, row, &ok, err)) {
+        why = why != NULL ? why : target_doubt_name(tables->targets, target, ledger_text(row, 0));
+    }
+    free(other);
+    *why_out = why;
+    return ok;
+}
+
+static bool catalog_check_new_table(const struct sqlite_tables *tables, const struct target *target,
+                                    const char *statement, struct err *err)
+{
+    const struct table_settings *settings = &tables->targets->config->table;
+    char *why = NULL;
+    bool ok;
+
+    if (!settings->create_tables && settings->key == TABLE_KEY_KEY) {
+        err_set(err, ERR_SETTINGS, 0,
+                "the ledger has no table %s, and output.table.key = key needs one with a primary "
+                "key. Define it in pipeline.sql, or set: output.create.tables = true",
+                target->name);
+        return target_blame(target, err);
+    }
+    ok = catalog_doubt_table(tables, target, &why, err);
+    if (ok && why != NULL) {
+        char *path = advice_path(tables->sql->ledger->path);
+        char *word = text_shell_word(statement);
+        char *command = mem_print("sqlite3 %s %s", path, word);
+
+        for (char *at = command; (at = strchr(at, '\n')) != NULL;) {
+            *at = ' ';
+        }
+        ok = target_refuse_creation(target, why, command, err);
+        free(command);
+        free(word);
+        free(path);
+    }
+    free(why);
+    return ok;
 }
 
 static bool catalog_add_table(struct sqlite_tables *tables, struct target *target, int64_t wall_ms,
                               struct err *err)
 {
-    struct user_sql *sql = tables->sql;
     const struct targets *targets = tables->targets;
     char *name = sqlite_table_quote(target->name);
     char *statement = targets->config->table.create_tables
                           ? target_statement(targets, target)
                           : mem_print("CREATE TABLE IF NOT EXISTS %s%s", name, RECORD_COLUMNS);
-    char *other;
-    bool ok;
+    bool ok = user_sql_check_name(target->name, true, err) &&
+              catalog_check_new_table(tables, target, statement, err) &&
+              user_sql_make_table(tables->sql, target->name, statement, wall_ms, err);
 
-    (void)text_count_columns(sql->text, target->name, &other);
-    if (other != NULL && targets->count == 1) {
-        warning_say(WARN_UNUSED_TABLE, 0,
-                    "%s defines the table %s, but the records go into a new one, %s: is "
-                    "output.table = %s meant?",
-                    sql->file, other, target->name, other);
-    }
-    /* A table that is created for its first row has missed no records: no warning of that. */
-    ok = user_sql_make_table(sql, target->name, statement, !target->needs_ddl || target->has_upsert,
-                             wall_ms, err);
-    if (ok) {
-        (void)sqlite3_exec(sql->ledger->db, "SELECT name FROM sqlite_schema WHERE type = 'table'",
-                           catalog_warn_of_near_table, target, NULL);
-    }
     if (ok && targets->config->table.create_tables) {
         log_notice("output.create.tables: %s", statement);
         target_warn_of_new_columns(target, &DIALECT_SQLITE);
-    } else if (ok && targets->config->table.key == TABLE_KEY_KEY) {
-        warning_say(WARN_TABLE_WITHOUT_KEY, 0,
-                    "%s is created with only the kafka_ columns, and without the key that "
-                    "output.table.key needs. Drop it, and set output.create.tables = true",
-                    target->name);
     }
-    free(other);
     free(statement);
     free(name);
     return ok;

@@ -372,10 +372,11 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
     }
     if (source->settings->upsert == TABLE_UPSERT_IGNORE && row->key == NULL &&
         change_writes_row(change)) {
-        warning_say(WARN_DUPLICATES_STAY, def->subject,
-                    "%s: output.table.upsert = ignore leaves no duplicate out, since no key finds "
-                    "a record's row. Give the table a primary key, and set output.table.key",
-                    def->name);
+        return row_refuse_table(row,
+                                "%s: output.table.upsert = ignore would leave no duplicate out, "
+                                "since no key finds a record's row. Give the table a primary key. "
+                                "Or, for a row for each record, set: output.table.upsert = replace",
+                                def->name);
     }
     if (builder.finding == FIND_NOTHING) {
         return make_new_row(&builder);

@@ -127,13 +127,3 @@ bool near_miss_judge(const struct targets *targets, struct target *target, bool 
     target_begin_run(target);
     return true;
 }
-
-void near_miss_warn_of_table(const struct target *target, const char *name, const char *other)
-{
-    if (strcmp(name, other) != 0 && near_miss_names(name, other)) {
-        warning_say(WARN_SIMILAR_TABLE, 0,
-                    "the job has created the table %s beside %s. If that one is meant, set "
-                    "output.table.names, or correct output.table",
-                    target->name, other);
-    }
-}

@@ -25,7 +25,4 @@ MUST_CHECK bool near_miss_judge(const struct targets *targets, struct target *ta
                                 bool has_batch, const struct table_catalog *catalog,
                                 struct err *err);
 
-/* After the target's table was created: warns if `other`, in its schema, has nearly its name. */
-void near_miss_warn_of_table(const struct target *target, const char *name, const char *other);
-
 #endif

@@ -328,10 +328,9 @@ static bool moves_check_others(const struct moves *moves, const struct target *o
         const struct topic_target *other = targets->topics[i];
 
         if (targets_find(moves->old_targets, other->topic) == old && other->target != now) {
-            warning_say(WARN_MOVED_TOPIC, 0,
-                        "the topic '%s' now fills %s. Its earlier rows stay in %s, which it has "
-                        "shared with '%s'",
-                        moves->topic, now->name, old->name, other->topic);
+            log_notice("the topic '%s' now fills %s. Its earlier rows stay in %s, which it has "
+                       "shared with '%s'",
+                       moves->topic, now->name, old->name, other->topic);
             *may_rename_out = false;
             return true;
         }

@@ -287,16 +287,6 @@ void target_warnings_row(struct target *target, const struct table_settings *set
                     "converter has optional.for.nullables=true",
                     target->def->name);
     }
-    if (target->def->postgres.order == ORDER_SINGLE && change->is_debezium) {
-        warning_say(WARN_TRIGGER, target->def->subject,
-                    "%s has a row trigger or a rule, which may change what Debezium has sent. If "
-                    "the source has run it already, disable it in the copy%s; see "
-                    "oncesink-debezium(7), Foreign keys and triggers",
-                    target->def->name,
-                    change_connector(change) == CONNECTOR_OTHER
-                        ? ". Or, unless a source is MySQL or MariaDB, " REPLICA_ADVICE
-                        : "");
-    }
     target->warnings.has_events |= change->event != NULL;
     if (yyjson_obj_size(change->row.json) == 0) {
         return;

@@ -87,8 +87,8 @@ def test_a_new_table_of_one_topic_lacks_only_the_records_of_that_topic(new_case,
     assert "is new and empty" not in case.service.log()
     with contextlib.closing(sqlite3.connect(case.service.ledger)) as ledger:
         ledger.execute(f'DROP TABLE "{added}"')
-    case.until_end()
-    assert "is new and empty; the job has already read 1 records" in case.service.log()
+    case.until_end(0 if is_defined else 78)
+    assert ("the job has already read 1 records" if is_defined else "a new table would lack them") in case.service.log()
 
 
 # ---- output.create.topics ----

@@ -30,22 +30,22 @@ def test_a_column_that_keeps_a_part_of_a_time_is_named(line):
 
 
 @pytest.mark.parametrize("line", ["postgres"], indirect=True)
-@pytest.mark.parametrize("rules, warns", [("--append", True), ("-Xoutput.table.key=none", True), ("-Xoutput.table.key=key", False)])
-def test_a_second_job_is_warned_if_it_doubles_the_rows(line, rules, warns):
+@pytest.mark.parametrize("rules, stops", [("--append", True), ("-Xoutput.table.key=none", True), ("-Xoutput.table.key=key", False)])
+def test_a_second_job_stops_if_it_would_double_the_rows(line, rules, stops):
     line.send((b'{"id":1}', b'{"id":1}'))
-    assert "written twice" not in line.run(rules)
+    line.run(rules)
     line.flags.append(f"-Xjob.name={line.name}-again")
-    assert (f"rows may be written twice: job '{line.name}' is at offset 1" in line.run(rules)) == warns
+    assert (f"rows would be written twice: job '{line.name}' is at offset 1" in line.run(rules, code=78 * stops)) == stops
     line.flags[-1] += "-elsewhere"
     line.flags[line.flags.index("--table") + 1] = "u"
-    assert "written twice" not in line.run(rules)
+    line.run(rules)
 
 
 @pytest.mark.parametrize("line", ["postgres"], indirect=True)
 @pytest.mark.parametrize("columns, has_sql, rows", [
     ("n int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, id int", False, 2), ("id serial PRIMARY KEY", False, 1),
     ("n serial PRIMARY KEY, id int", True, 2), ("id serial PRIMARY KEY", True, 1), ("id int", True, 2)])
-def test_a_second_job_is_warned_if_its_rows_lack_the_tables_key(line, columns, has_sql, rows):
+def test_a_second_job_stops_if_its_rows_lack_the_tables_key(line, columns, has_sql, rows):
     line.execute(f"CREATE TABLE t ({columns})")
     if has_sql:
         (line.folder / "t.sql").write_text("INSERT INTO db.t (id) SELECT value ->> 'id' FROM batch;")
@@ -53,10 +53,10 @@ def test_a_second_job_is_warned_if_its_rows_lack_the_tables_key(line, columns, h
         at = line.flags.index("--table")
         line.flags[at:at + 2] = ["t.conf"]
     line.send((b"1", b'{"id":1}'))
-    assert "written twice" not in line.run()
+    line.run()
     line.flags.append(f"-Xjob.name={line.name}-again")
-    assert ("rows may be written twice" in line.run()) == (rows == 2)
-    assert line.database.rows("SELECT count(*) FROM t") == [(rows,)]
+    assert ("rows would be written twice" in line.run(code=78 if rows == 2 else 0)) == (rows == 2)
+    assert line.database.rows("SELECT count(*) FROM t") == [(1,)]
 
 
 @pytest.mark.parametrize("line", ["sqlite"], indirect=True)

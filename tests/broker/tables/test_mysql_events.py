@@ -40,10 +40,13 @@ def test_no_warning_turns_off_the_cascade_that_the_copy_needs(new_case, database
         CREATE TRIGGER f BEFORE INSERT ON "{case.name}-lines" FOR EACH ROW EXECUTE FUNCTION f()""")
     for topic in ("orders", "lines"):
         case.feed(({"id": 1}, event(None, {"id": 1}, connector)), topic=topic)
+    case.until_end(78)
+    refusal = case.service.log()
+    database.run(refusal.partition("Run: ")[2].splitlines()[0])
     case.until_end()
     log = case.service.log()
-    assert "session_replication_role" not in log
-    assert [log.count(words) for words in ("Keep the cascade", "disable it in the copy", "no events for cascades")] == [1, 1, 1]
+    assert "session_replication_role" not in refusal + log
+    assert [log.count(words) for words in ("Keep the cascade", "no events for cascades")] == [1, 1]
 
 
 def test_replacing_nul_helps_the_batch_that_has_stopped_the_job(new_job, database):

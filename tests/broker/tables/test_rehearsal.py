@@ -92,8 +92,7 @@ def test_a_second_try_is_told_that_the_first_is_ahead(taker, settings):
     told = f"job '{job.name}' is at offset 6"
     assert told in " ".join(rehearse(job, 77).split())
     rehearse(job, 0, "output.table=u")
-    job.until_end()
-    assert told in job.service.log()
+    job.until_end()     # with a key, no row comes twice
     job.topics("alter_group", group=f"connect-{job.name}", offsets={f"{job.name}-in": {0: 6}})
     rehearse(job, 0)
 

@@ -3,6 +3,7 @@
 import contextlib
 import re
 import sqlite3
+import subprocess
 
 import pytest
 
@@ -123,10 +124,10 @@ def test_a_created_table_tells_that_it_merges_records_and_that_it_was_dropped(ne
     copy.run()
     copy.feed(1, "Ada")
     log = copy.run()
-    assert "only the latest record" in log and "new and empty" not in log
+    assert "only the latest record" in log
     copy.sql("DROP TABLE t")
     copy.feed(2, "Bea")
-    assert "the table t is new and empty" in copy.run()
+    assert "a new table would lack them" in copy.run(78)
 
 
 def test_a_compacted_topic_becomes_a_keyed_table_without_a_warning(new_case, topics):
@@ -261,7 +262,21 @@ def test_a_table_that_a_router_has_joined_is_not_renamed_for_one_topic(new_case,
     assert "the same table" in copy.run()
     copy.settings["output.table"] = "t_{1}{2}"
     copy.feed(3, "Cy", "x.Shop.OrderLines")
-    assert "earlier rows stay in t_in" in copy.run()
+    log = copy.run(78)
+    assert "earlier rows stay in t_in" in log
+    subprocess.run(re.search("run: (sqlite3 .*)", log)[1], shell=True, check=True)
+    copy.run()
     assert copy.rows("SELECT (SELECT count(*) FROM t_in), id FROM t_ines") == [(2, 3)]
     copy.settings.update({"output.table": "t_in{1}es", "output.table.match": ".*in(es)?"})
     assert "two starts" in copy.run(78)
+
+
+def test_no_member_creates_a_dropped_table_again(new_case, database):
+    copy = Copy(new_case, database, "shared")
+    copy.feed(1, "Ada")
+    copy.run()
+    copy.sql("DROP TABLE t")
+    copy.feed(2, "Bea")
+    copy.sql(re.search("error: .*empty table, run: (.*)", copy.run(78))[1])
+    copy.run()
+    assert copy.rows("SELECT id FROM t") == [(2,)]

@@ -1,0 +1,128 @@
+#include "table/target/target_begin.h"
+
+#include "base/log.h"
+#include "base/strbuf.h"
+#include "table/target/near_miss.h"
+
+#include <yyjson.h>
+
+#define REPLICA_ADVICE                                                                             \
+    "add this to output.database, after ? or &: options=-csession_replication_role%3Dreplica"
+
+bool target_blame(const struct target *target, struct err *err)
+{
+    return target->topics.count > 0 && err_about(err, target->topics.items[0]);
+}
+
+/* ---- a missing table ---- */
+
+bool target_refuse_creation(const struct target *target, const char *why, const char *command,
+                            struct err *err)
+{
+    /* A command that is cut off is of no use. */
+    if (strlen(command) > ERR_TEXT_MAX / 2) {
+        log_notice("to create the table %s, run: %s", target->name, command);
+        command = "the statement that the log has above";
+    }
+    err_set(err, ERR_SETTINGS, 0,
+            "the table %s doesn't exist, but %s. To continue with a new, empty table, run: %s",
+            target->name, why, command);
+    return target_blame(target, err);
+}
+
+char *target_doubt_name(const struct targets *targets, const struct target *target,
+                        const char *other)
+{
+    char *quoted = strbuf_quote(other, '"');
+    char *name =
+        target->schema != NULL ? mem_print("%s.%s", target->schema, quoted) : mem_text(quoted);
+    bool is_near = near_miss_names(name, target->sql_name);
+
+    for (size_t i = 0; is_near && i < targets->count; i++) {
+        is_near = !dialect_is_same_name(targets->dialect, name, targets->items[i]->sql_name);
+    }
+    free(quoted);
+    free(name);
+    return is_near ? mem_print("the table %s does. If that one is meant, set output.table.names, "
+                               "or correct output.table",
+                               other)
+                   : NULL;
+}
+
+/* ---- triggers and cascades ---- */
+
+static bool topic_is_of_postgres(const struct topic_target *topic)
+{
+    return drift_is_known(&topic->drift) &&
+           strcmp(topic->drift.source.connector, "postgresql") == 0;
+}
+
+/* A member of the definition's JSON; NULL = it has none. */
+static const char *def_statement(const struct table_def *def, const char *name)
+{
+    return yyjson_get_str(yyjson_obj_get(yyjson_doc_get_root(def->doc), name));
+}
+
+/* PostgreSQL's events have the children's changes, too, so its copy needs no cascade. */
+static bool topic_check_ledger_cascade(const struct topic_target *topic,
+                                       const struct table_settings *settings, struct err *err)
+{
+    const struct table_def *def = topic->target->def;
+    const char *cascading = def_statement(def, "cascading");
+
+    return cascading == NULL || settings->key == TABLE_KEY_NONE ||
+           settings->deletes == TABLE_DELETES_IGNORE || def->parts[FROM_DELETED] != NULL ||
+           def->is_appended || topic_is_of_postgres(topic) ||
+           err_set(err, ERR_SETTINGS, 0,
+                   "a foreign key to %s has ON DELETE, but the ledger enforces no foreign key, so "
+                   "the children of a deleted row would stay. Add this to pipeline.sql: %s",
+                   def->name, cascading);
+}
+
+static bool topic_check_side_effects(const struct topic_target *topic, bool has_mysql,
+                                     struct err *err)
+{
+    const struct target *target = topic->target;
+    const struct target *parent = target->cascading_parent;
+    const char *disabling = def_statement(target->def, "disabling");
+
+    /* Nothing orders the events of two topics across batches. */
+    if (!has_mysql && topic_is_of_postgres(topic) && parent != NULL && parent->def != NULL) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "a delete in %s cascades to %s (ON DELETE), and the job fills both. A "
+                       "parent's delete that it reads late would hit newer rows of the child. The "
+                       "source sends the child's changes itself; see oncesink-debezium(7), Foreign "
+                       "keys and triggers. Drop that foreign key, or %s",
+                       parent->def->name, target->def->name, REPLICA_ADVICE);
+    }
+    return disabling == NULL || !drift_is_known(&topic->drift) ||
+           err_set(err, ERR_SETTINGS, 0,
+                   "%s has a row trigger or a rule, which may change what Debezium has sent; see "
+                   "oncesink-debezium(7), Foreign keys and triggers. If it is meant for the copy, "
+                   "write ENABLE ALWAYS for DISABLE in what follows. Run: %s",
+                   target->def->name, disabling);
+}
+
+bool targets_check_side_effects(struct targets *targets, struct err *err)
+{
+    bool has_mysql = false; /* its copy needs its cascades */
+
+    for (size_t i = 0; i < targets->topic_count; i++) {
+        has_mysql |= drift_is_of_mysql(&targets->topics[i]->drift);
+    }
+    for (size_t i = 0; i < targets->topic_count; i++) {
+        const struct topic_target *topic = targets->topics[i];
+        const struct target *target = topic->target;
+        const struct target *parent = target->cascading_parent;
+        const bool is_changed =
+            target->run_records > 0 || (parent != NULL && parent->run_records > 0);
+
+        if (is_changed && target->def != NULL &&
+            !(targets->dialect->is_ledger
+                  ? topic_check_ledger_cascade(topic, &targets->config->table, err)
+                  : topic_check_side_effects(topic, has_mysql, err))) {
+            return err_about(err, topic->topic);
+        }
+    }
+    return true;
+}
