@@ -184,6 +184,19 @@ bool ledger_database_rows(struct ledger *ledger, struct rows *rows, struct err *
     return ok;
 }
 
+/* rows_changed also counts the rows for the database. It misses what a view's trigger changes. */
+bool ledger_database_staged_effects(struct ledger *ledger,
+                                    struct ledger_staged_effects *effects_out, struct err *err)
+{
+    return ledger_ask_if(ledger, &effects_out->has_changed_tables, err,
+                         "SELECT 1 FROM oncesink_batch, oncesink_outbox "
+                         "WHERE state = 'staged' AND rows_changed IS NOT row_count UNION ALL "
+                         "SELECT 1 FROM sqlite_schema WHERE type = 'trigger' AND tbl_name COLLATE "
+                         "NOCASE IN (SELECT name FROM sqlite_schema WHERE type = 'view')") &&
+           ledger_ask_if(ledger, &effects_out->has_skipped_row, err,
+                         "SELECT 1 FROM oncesink_skip_row JOIN oncesink_outbox USING (stamp)");
+}
+
 bool ledger_database_offsets(struct ledger *ledger, int64_t after_batch, char **text_out,
                              struct err *err)
 {

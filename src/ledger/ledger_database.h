@@ -72,4 +72,14 @@ MUST_CHECK bool ledger_database_rows(struct ledger *ledger, struct rows *rows, s
 MUST_CHECK bool ledger_database_offsets(struct ledger *ledger, int64_t after_batch, char **text_out,
                                         struct err *err);
 
+/* What the staged batch has done that the ledger can't take back. */
+struct ledger_staged_effects {
+    bool has_changed_tables; /* of the user's, or it may have */
+    bool has_skipped_row;    /* by its position, which another staging wouldn't keep */
+};
+
+MUST_CHECK bool ledger_database_staged_effects(struct ledger *ledger,
+                                               struct ledger_staged_effects *effects_out,
+                                               struct err *err);
+
 #endif

@@ -10,6 +10,10 @@
 #include <assert.h>
 #include <inttypes.h>
 
+#define DROP_STAGED_SQL                                                                            \
+    "DELETE FROM oncesink_outbox; DELETE FROM oncesink_rows;"                                      \
+    "DELETE FROM oncesink_state WHERE kind GLOB 'before *';"
+
 #define ANEW_NOTE "the job has begun anew" /* among the settings */
 
 /* ---- batches ---- */
@@ -35,7 +39,7 @@ bool ledger_renumber(struct ledger *ledger, int64_t settled, struct err *err)
     const bool same = settled == ledger->identity.settled;
 
     assert(ledger->in_transaction && settled >= ledger->identity.settled);
-    if (!ledger_exec(ledger, "DELETE FROM oncesink_outbox; DELETE FROM oncesink_rows", err) ||
+    if (!ledger_exec(ledger, DROP_STAGED_SQL, err) ||
         !ledger_exec(ledger,
                      same ? "DELETE FROM oncesink_batch_progress;"
                             "DELETE FROM oncesink_batch_range "
@@ -93,10 +97,7 @@ bool ledger_renumber_in_doubt(struct ledger *ledger, int64_t number, struct err 
 static const char BEGIN_ANEW_SQL[] =
     "DELETE FROM oncesink_batch_progress;"
     "DELETE FROM oncesink_batch_range;"
-    "DELETE FROM oncesink_batch;"
-    "DELETE FROM oncesink_outbox;"
-    "DELETE FROM oncesink_rows;"
-    "DELETE FROM oncesink_set_aside;"
+    "DELETE FROM oncesink_batch;" DROP_STAGED_SQL "DELETE FROM oncesink_set_aside;"
     "DELETE FROM oncesink_refused_row;"
     "DELETE FROM oncesink_loss;"
     "UPDATE oncesink_output SET committed_offset = 0;"
@@ -131,7 +132,13 @@ static const char GIVE_UP_SQL[] =
     "DELETE FROM oncesink_set_aside WHERE batch = " IN_DOUBT ";"
     "UPDATE oncesink_ledger SET total_set_aside = total_set_aside - changes();"
     "UPDATE oncesink_set_aside SET retry = 0 WHERE retry = " IN_DOUBT ";"
+    "UPDATE oncesink_database SET total_refused = total_refused - "
+    "(SELECT count(*) FROM oncesink_refused_row JOIN oncesink_outbox USING (stamp));"
     "DELETE FROM oncesink_refused_row WHERE stamp = (SELECT stamp FROM oncesink_outbox);"
+    "UPDATE oncesink_ledger SET total_set_aside = total_set_aside - changes();"
+    "DELETE FROM oncesink_state WHERE (kind, name) IN "
+    "(SELECT substr(kind, 8), name FROM oncesink_state WHERE kind GLOB 'before *');"
+    "UPDATE oncesink_state SET kind = substr(kind, 8) WHERE kind GLOB 'before *' AND value <> '';"
     "UPDATE oncesink_refused_row SET retry = 0 WHERE retry = " IN_DOUBT ";";
 
 bool ledger_give_up_batch(struct ledger *ledger, struct err *err)

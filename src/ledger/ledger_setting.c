@@ -122,6 +122,16 @@ bool ledger_state_put(struct ledger *ledger, const char *kind, const char *name,
         kind, name, value, wall_ms);
 }
 
+bool ledger_state_stage(struct ledger *ledger, const char *kind, const char *name,
+                        const char *value, int64_t wall_ms, struct err *err)
+{
+    return ledger_run(ledger, err,
+                      "INSERT OR IGNORE INTO oncesink_state SELECT 'before ' || ?1, ?2, ifnull("
+                      "(SELECT value FROM oncesink_state WHERE kind = ?1 AND name = ?2), ''), ?3",
+                      kind, name, wall_ms) &&
+           ledger_state_put(ledger, kind, name, value, wall_ms, err);
+}
+
 /* ---- the cache of schemas ---- */
 
 bool ledger_schema_cache_find(struct ledger *ledger, const char *registry, const char *path,

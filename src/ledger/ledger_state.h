@@ -23,4 +23,9 @@ MUST_CHECK bool ledger_state_find(struct ledger *ledger, const char *kind, const
 MUST_CHECK bool ledger_state_put(struct ledger *ledger, const char *kind, const char *name,
                                  const char *value, int64_t wall_ms, struct err *err);
 
+/* [txn] The same for what a batch has told while it is staged. Until the batch is settled, the kind
+ * "before KIND" keeps the earlier value for ledger_give_up_batch; "" = there was none. */
+MUST_CHECK bool ledger_state_stage(struct ledger *ledger, const char *kind, const char *name,
+                                   const char *value, int64_t wall_ms, struct err *err);
+
 #endif

@@ -28,6 +28,9 @@
  * when it has lost one. It is also dropped after trouble with the database, from PLANNED or STAGED
  * (M6, reacquire).
  *
+ * A planned batch is dropped when its topics are paused (C5, the paused topic). One that the
+ * database refuses is dropped from STAGED or READ_BACK.
+ *
  * There is no other way from one phase to another. A crash is no move: the next process begins with
  * `find`. */
 #include "protocol/active_batch.h"
@@ -58,6 +61,7 @@ static const struct {
     {PHASE_DELIVERED, MOVE_DROP, PHASE_IDLE},
     {PHASE_PLANNED, MOVE_DROP, PHASE_IDLE},
     {PHASE_STAGED, MOVE_DROP, PHASE_IDLE},
+    {PHASE_READ_BACK, MOVE_DROP, PHASE_IDLE},
 };
 
 enum { MOVE_ROWS = sizeof(MOVES) / sizeof(MOVES[0]), NO_ROW = -1 };

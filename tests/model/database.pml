@@ -4,6 +4,7 @@
  * each time that it is asked: then the ledger notes that, and the row goes to the error topic. What is sent to Kafka is one
  * step here: staged.pml has it. The process may die anywhere, and the power may fail. A COMMIT that was sent may be executed
  * long after the process has died or has lost its connection, or never.
+ * The database may also refuse a whole batch: then the job takes it back, and stages its records again under the same number.
  * -DTWO: a copy of the ledger is made at any time, and runs beside it. -DRESTORE: the database goes back to an earlier state.
  * Promises: no row twice, and none before an earlier one; in the end each is in the table or in the error topic, not in both;
  * the job stops only after -DTWO or -DRESTORE.
@@ -12,7 +13,8 @@
  *   -DNOTE_LATE (COMMIT before the ledger has the refusal)  -DASK_AGAIN (a refused row is written again)
  *   -DKAFKA_FIRST (Kafka gets the outbox before PostgreSQL has the rows)  -DNO_COMPARE (any lower batch will do)
  *   -DNO_STAMP (batches are told apart by their numbers)
- *   -DGIVE_UP_EARLY (a person gives the staged batch up without waiting for the lock) */
+ *   -DGIVE_UP_EARLY (a person gives the staged batch up without waiting for the lock)
+ *   -DTAKE_BACK_EARLY (the job takes the staged batch back before it has the lock) */
 #define R 3
 #ifndef FAULTS
 #define FAULTS 2
@@ -80,6 +82,16 @@ inline send_to_kafka() {                      /* what is added to the outbox aft
     atomic { if :: !L.sent && L.noted -> errors++ :: else fi; L.sent = true }
 }
 
+inline may_take_back() {                      /* after a refusal, which ends the database's transaction */
+    if
+    :: atomic { faults < FAULTS -> faults++; L.synced = true; if :: mine -> locked = false :: else fi; mine = false };
+       MAY_DIE;
+       atomic { L.staged = false; L.noted = false; L.batch-- };
+       goto start
+    :: true
+    fi
+}
+
 proctype daemon(byte me) {
     byte batch, stamp;
     bool mine, refused;                       /* mine: our connection has the lock */
@@ -96,6 +108,9 @@ start:
 #ifdef KAFKA_FIRST
     L.synced = true; send_to_kafka();
 #endif
+#ifdef TAKE_BACK_EARLY
+    if :: db.stamp == L.written_stamp -> may_take_back() :: else fi;
+#endif
 #ifdef PLAIN_READ
     atomic { batch = db.batch; stamp = db.stamp };
     atomic { !locked -> locked = true; mine = true };
@@ -107,6 +122,7 @@ start:
     :: !IS_THERE && IS_LAST
     :: else -> atomic { locked = false; mine = false; assert(odd) }; goto fin
     fi;
+    may_take_back();
     atomic {
         refused = L.noted;
 #ifdef ASK_AGAIN

@@ -254,10 +254,13 @@ static bool change_keeper(struct job *job, struct err *err)
 static bool finish_recovered(struct job *job, struct err *err)
 {
     if (!database_watch_group(job->database, err) || !reconfigure_apply_policies(job, err) ||
-        !job->topics.keeper->inherit(&job->recovery, err)) {
+        !job->topics.keeper->inherit(&job->recovery, err) ||
+        !database_take_back_outdated(job, err)) {
         return false;
     }
-    if (!deliver_batch(job, err) || !check_and_settle(job, false, err)) {
+    if (job->active.phase != PHASE_IDLE &&
+        !(deliver_batch(job, err) && check_and_settle(job, false, err)) &&
+        !database_take_back(job, err)) {
         return false;
     }
     return reader_reopen(&job->reader, err) && change_keeper(job, err);
@@ -337,7 +340,7 @@ static bool loop(struct job *job, struct err *err)
         }
         ok = job->active.phase == PHASE_IDLE
                  ? job_idle(job, &done, err) || topic_pause_add(&job->topics, err)
-                 : run_batch(job, err) || stage_pause(job, err);
+                 : run_batch(job, err) || stage_pause(job, err) || database_take_back(job, err);
 
         if (!ok && !members_reacquire(job, err)) {
             return false;

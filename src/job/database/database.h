@@ -51,6 +51,16 @@ MUST_CHECK bool database_run_ddl(struct job *job, struct err *err);
  * and the outbox has a dead letter for each row that the database has refused. */
 MUST_CHECK bool database_deliver(struct job *job, struct err *err);
 
+/* Before the batch of an earlier process is delivered. If its rows were made for other columns, or
+ * with another mapping, it is taken back, and the job is idle.
+ * ERR_DECISION: it can't be, and would lose values. Accepts a job without a database. */
+MUST_CHECK bool database_take_back_outdated(struct job *job, struct err *err);
+
+/* After a batch has failed with `err`. True: the database had refused it, and it is taken back, so
+ * the job is idle. The refused topic may be paused. False: `err` stops the job, and may have
+ * changed. Accepts a job without a database. */
+MUST_CHECK bool database_take_back(struct job *job, struct err *err);
+
 /* Where records wait for a retry. Accepts NULL. */
 const struct retry_source *database_retry_source(const struct database *database);
 

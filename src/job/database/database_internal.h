@@ -3,6 +3,7 @@
  *     database.c           the connection, and a batch of a job that runs alone
  *     database_jobs.c      other jobs that fill the same database
  *     database_rows.c      a batch's rows, table by table
+ *     database_take_back.c a batch that the database refuses is staged again
  *     database_limit.c     smaller queries, when a batch is too large
  *     database_shared.c    a member's partitions, and its batch
  *     database_entries.c   what a member sets aside, sends as dead letters, and retries

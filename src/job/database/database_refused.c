@@ -251,10 +251,7 @@ static char *refused_advice(const struct database_refused *refused,
 static bool refused_check(const struct database_refused *refused,
                           const struct ledger_refused_row *row, struct err *err)
 {
-    static const char STAGED[] =
-        "The row is staged: for a new format or output.table.types, set it aside and retry it. ";
     const struct active_batch *active = &refused->job->active;
-    bool can_remake = refused_is_record(refused, row) && !refused->is_member && !active->complete;
     bool may_go = false;
     char *advice;
 
@@ -266,13 +263,12 @@ static bool refused_check(const struct database_refused *refused,
     }
     advice = refused_advice(refused, row);
     err_set(err, ERR_DECISION, 0,
-            "a row of batch %" PRId64 " is refused by %.*s%s: %.*s%s. %sChange the table%s",
+            "a row of batch %" PRId64 " is refused by %.*s%s: %.*s%s. Change the table%s",
             active->plan.number, err_fit(row->reason, REASON_SHOWN), row->reason,
             strlen(row->reason) > REASON_SHOWN ? "…" : "", err_fit(row->value, ROW_SHOWN),
-            row->value, strlen(row->value) > ROW_SHOWN ? "…" : "", can_remake ? STAGED : "",
-            advice);
+            row->value, strlen(row->value) > ROW_SHOWN ? "…" : "", advice);
     free(advice);
-    return false;
+    return row->origin.topic != NULL && err_about(err, row->origin.topic);
 }
 
 /* Names the statements that would let the table take more. */

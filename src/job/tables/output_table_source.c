@@ -4,8 +4,8 @@
  * The same holds for the topic's latest events (repeats.h), and for its types of events
  * (table/ddl/event_types.h).
  *
- * It also keeps the statements that would widen a table. A batch that PostgreSQL refuses stays
- * staged, and isn't run again when the job starts with output.alter.columns. */
+ * It also keeps the statements that would widen a table. A batch that PostgreSQL refuses may have
+ * to stay staged, and isn't run again when the job starts with output.alter.columns. */
 #include "job/tables/output_table_internal.h"
 
 #include "base/advice.h"
@@ -162,10 +162,10 @@ bool output_table_store(struct output_table *table, int64_t batch, int64_t wall_
         char *types = topic->types.has_changed ? event_types_write(&topic->types) : NULL;
 
         ok = (!topic->drift.has_changed || source_store(table, topic, batch, wall_ms, err)) &&
-             (deletes == NULL || ledger_state_put(table->ledger, STATE_DELETES, topic->topic,
-                                                  deletes, wall_ms, err)) &&
+             (deletes == NULL || ledger_state_stage(table->ledger, STATE_DELETES, topic->topic,
+                                                    deletes, wall_ms, err)) &&
              (types == NULL ||
-              ledger_state_put(table->ledger, STATE_TYPES, topic->topic, types, wall_ms, err));
+              ledger_state_stage(table->ledger, STATE_TYPES, topic->topic, types, wall_ms, err));
         free(deletes);
         free(types);
     }

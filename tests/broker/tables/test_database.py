@@ -98,6 +98,7 @@ def test_a_column_that_is_dropped_under_a_staged_batch_moves_no_other_value(new_
     case.feed((None, '{"a": "x", "b": 1.0, "c": "y", "d": 2}'), (None, '{"b": 3, "d": 4.0}'))
     assert case.service.run("--until-end", failpoint="database-after-rows:kill") == -9, case.service.log_tail()
     database.run(f"ALTER TABLE t DROP {dropped}")
+    case.service.settings["output.table.exclude"] = dropped
     case.until_end()
     assert database.rows("SELECT * FROM t") == [tuple(value for name, value in zip("abcd", row) if name != dropped)
                                                 for row in [("x", 1, "y", 2), (None, 3, None, 4)]]

@@ -1,7 +1,28 @@
-"""A table's refusal pauses only its topics (C5)."""
+"""A table's refusal pauses only its topics (C5), and a refused batch is staged again (D7)."""
 
-from recover import follow
+import signal
+
+import pytest
+
+from job import MODES
+from recover import follow, recover
+from service import wait_until
 from sql_case import encoded
+
+SMALL = "a int CONSTRAINT small CHECK (a < 100)"    # without a key, a row that is written twice is there twice
+TAKEN_BACK = "is taken back"
+KILLS = ["stage-before-commit", "stage-after-commit", "database-before-commit", "database-after-commit"]
+TAKE_BACK_KILLS = ["database-take-back-before-commit", "database-take-back-after-commit"]
+
+
+@pytest.fixture
+def new_copy(new_case, database):
+    """Each topic NAME-x fills the table x."""
+    def make(*tables, **settings):
+        return new_case(dict.fromkeys(tables, 1), **{
+            "output.database": database.address, "output.table": "{1}", "output.table.match": ".*-([^-]*)",
+            "output.create.topics": "true", "recovery.settle.ms": 200, **settings})
+    return make
 
 
 def feed(case, tables, values):
@@ -15,6 +36,54 @@ def values(database, table):
 
 def await_pause(case, table):
     return case.service.await_log(f"input '{case.name}-{table}' stands still, and the others go on.*").group()
+
+
+def die(case, moment, *arguments):
+    assert case.service.run(*arguments, failpoint=f"{moment}:kill") == -9, case.service.log_tail()
+
+
+# ── a paused topic ──
+
+@pytest.mark.parametrize("mode", MODES)
+def test_fifty_tables_go_on_through_kills_and_the_paused_one_catches_up(new_copy, database, mode):
+    others = [f"t{number}" for number in range(1, 51)]
+    database.run(f"CREATE TABLE t0 ({SMALL});" + "".join(f"CREATE TABLE {table} (a int);" for table in others))
+    counts = f"SELECT a, count(*) FROM ({' UNION ALL '.join(f'TABLE {table}' for table in others)}) t GROUP BY a ORDER BY a"
+    case = new_copy("t0", *others, **MODES[mode])
+    feed(case, ["t0"], [1, 100, 2])
+    moments = [*TAKE_BACK_KILLS, *KILLS]
+    for number, moment in enumerate(moments):
+        feed(case, others, [number])
+        die(case, moment)
+    case.service.start()
+    assert "--record" in await_pause(case, "t0")
+    feed(case, ["t0", *others], [99])
+    expected = [(a, 50) for a in [*range(len(moments)), 99]]
+    database.await_rows(counts, expected)
+    assert values(database, "t0") == []
+    assert f"input '{case.name}-t0' stands still" in recover("status", case.service.ledger).text
+
+    database.run("ALTER TABLE t0 DROP CONSTRAINT small")
+    case.service.signal(signal.SIGHUP)
+    case.service.await_log(f"input '{case.name}-t0' is read again")
+    case.service.stop()
+    assert values(database, "t0") == [1, 2, 99, 100]
+    assert database.rows(counts) == expected
+    assert recover("verify", case.service.ledger).code == 0
+
+
+def test_a_paused_topic_is_tried_ever_less_often_and_resumes_by_itself(new_copy, database):
+    database.run(f"CREATE TABLE bad ({SMALL}); CREATE TABLE good (a int)")
+    case = new_copy("bad", "good")
+    feed(case, ["bad", "good"], [100])
+    case.service.start(clock_speed=30)
+    case.service.await_log("tried again in 60 s")
+    database.run("ALTER TABLE bad DROP CONSTRAINT small")
+    case.service.await_log(f"input '{case.name}-bad' is read again")
+    case.service.stop()
+    assert values(database, "bad") == values(database, "good") == [100]
+    assert case.service.log().count(TAKEN_BACK) == case.service.log().count("stands still, and")
+    assert case.rows("SELECT count(*) FROM events WHERE kind = 'refusal'") == [(1,)]
 
 
 def test_a_bad_record_pauses_one_table_of_the_ledger(new_case):
@@ -38,3 +107,117 @@ def test_topics_of_one_table_stop_together(new_case, database):
     feed(case, ["two"], [1])
     assert case.service.run() == 77 and "stands still" not in case.service.log()
     assert values(database, "t") == []
+
+
+FAMILY = f"""CREATE TABLE parent (id int PRIMARY KEY, {SMALL});
+             CREATE TABLE child (id int PRIMARY KEY, parent int REFERENCES parent ON DELETE CASCADE);
+             CREATE TABLE toy (id int PRIMARY KEY, child int REFERENCES child ON DELETE CASCADE);
+             CREATE TABLE pet (id int PRIMARY KEY, parent int);
+             CREATE TABLE other (id int PRIMARY KEY)"""
+
+
+def test_tables_that_foreign_keys_join_pause_together(new_copy, database):
+    """The parent is deleted and comes back. Its late delete would remove the newer children."""
+    def change(table, id, row):
+        case.feed(({"id": id}, None if row is None else {"id": id, **row}), topic=table)
+
+    database.run(FAMILY)
+    case = new_copy("parent", "child", "toy", "pet", "other", **{"output.table.key": "key"})
+    change("parent", 1, {"a": 1})
+    change("child", 1, {"parent": 1})
+    case.until_end()
+    change("parent", 2, {"a": 100})
+    change("parent", 1, None)
+    change("parent", 1, {"a": 2})
+    change("child", 2, {"parent": 1})
+    change("toy", 1, {"child": 2})
+    change("other", 1, {})
+    for moment in [*TAKE_BACK_KILLS, "database-after-commit"]:
+        die(case, moment)
+    case.service.start()
+    for table in "child", "toy":
+        assert f"it waits for '{case.name}-parent'" in await_pause(case, table)
+    database.run("ALTER TABLE pet ADD FOREIGN KEY (parent) REFERENCES parent ON DELETE CASCADE")
+    change("pet", 1, {"parent": 1})
+    await_pause(case, "pet")
+    change("other", 2, {})
+    database.await_rows("TABLE other ORDER BY id", [(1,), (2,)])
+    assert [database.rows(f"TABLE {table}") for table in ("child", "toy", "pet")] == [[(1, 1)], [], []]
+
+    database.run("ALTER TABLE parent DROP CONSTRAINT small")
+    case.service.signal(signal.SIGHUP)
+    wait_until(lambda: case.service.log().count("is read again") == 4)
+    case.service.stop()
+    assert [database.rows(f"TABLE {table} ORDER BY id") for table in ("parent", "child", "toy", "pet")] == [
+        [(1, 2), (2, 100)], [(2, 1)], [(1, 2)], [(1, 1)]]
+
+
+# ── a batch that is taken back ──
+
+def test_a_refused_topic_can_be_excluded(new_copy, database):
+    database.run(f"CREATE TABLE bad ({SMALL}); CREATE TABLE good (a int)")
+    case = new_copy("bad", "good")
+    feed(case, ["bad", "good"], [100])
+    case.until_end(77)
+    case.service.settings["input.topics"] = f"{case.name}-good"
+    case.until_end()
+    assert (values(database, "bad"), values(database, "good")) == ([], [100])
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_corrected_sql_runs_over_the_refused_batch(new_case, database, mode):
+    sql = "INSERT INTO output (value) SELECT value FROM batch; INSERT INTO db.t (a) SELECT value ->> 'a' FROM batch"
+    database.run(f"CREATE TABLE t ({SMALL})")
+    case = new_case({"in": 1}, sql=sql, **{"output.database": database.address, "output.create.topics": "true",
+                                       "recovery.settle.ms": 200, **MODES[mode]})
+    feed(case, ["in"], [1, 100])
+    case.until_end(77)
+    case.service.settings["pipeline.sql"].write_text(sql.replace("value ->> 'a'", "min(value ->> 'a', 99)"))
+    for moment in TAKE_BACK_KILLS:
+        die(case, moment, "--until-end")
+    case.until_end()
+    assert values(database, "t") == [1, 99] and len(case.read("out")) == 2
+    assert recover("verify", case.service.ledger).code == recover("audit", case.service.file).code == 0
+
+
+def test_sql_that_has_changed_the_ledger_never_runs_again(new_case, database):
+    database.run(f"CREATE TABLE t ({SMALL})")
+    case = new_case({"in": 1}, sql="""CREATE TABLE seen (a INTEGER); INSERT INTO seen SELECT 1 FROM batch;
+                                  INSERT INTO db.t (a) SELECT value ->> 'a' FROM batch""",
+                    **{"output.database": database.address, "output.create.topics": "true"})
+    feed(case, ["in"], [1, 100])
+    for _ in range(2):
+        case.until_end(77)
+        assert "stays staged, as its SQL has changed tables of the ledger" in case.service.log()
+    follow(case.service, "skip")
+    case.until_end()
+    assert values(database, "t") == [1] and case.rows("SELECT count(*) FROM seen") == [(2,)]
+
+
+@pytest.mark.parametrize("moment", ["stage-after-commit", "database-before-commit", "database-after-commit"])
+def test_staged_rows_follow_a_renamed_column(new_copy, database, moment):
+    database.run(f"CREATE TABLE t (id int, {SMALL})")
+    case = new_copy("t", **{"on.bad.record": "set-aside"})
+    case.feed((None, {"id": 1, "a": 1}), (None, "no JSON"), (None, {"id": 2, "a": 100}), topic="t")
+    die(case, moment, "--until-end")
+    database.run("ALTER TABLE t RENAME a TO b")
+    case.service.settings["output.table.rename"] = "a:b"
+    case.until_end()
+    assert (TAKEN_BACK in case.service.log()) == (moment != "database-after-commit")
+    assert database.rows("SELECT id, b FROM t") == [(1, 1)] and len(case.read("error")) == 2
+    assert case.rows("SELECT count(*), (SELECT total_set_aside FROM oncesink_ledger) FROM set_aside_records") == [(2, 2)]
+    assert recover("verify", case.service.ledger).code == 0
+
+
+def test_staged_rows_are_kept_if_the_input_has_lost_their_records(new_copy, database):
+    database.run("CREATE TABLE t (id int, a int)")
+    case = new_copy("t")
+    case.feed((None, {"id": 1, "a": 1}), (None, {"id": 2, "a": 2}), topic="t")
+    die(case, "stage-after-commit", "--until-end")
+    case.topics("delete_records", before={f"{case.name}-t": {0: 1}})
+    database.run("ALTER TABLE t RENAME a TO b")
+    case.until_end(77)
+    assert "the input has lost some of its records" in case.service.log() and 'column "a" back' in case.service.log()
+    database.run("ALTER TABLE t RENAME b TO a")
+    case.until_end()
+    assert values(database, "t") == [1, 2]

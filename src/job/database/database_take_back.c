@@ -1,0 +1,278 @@
+/* Takes a staged batch back. Staged rows would outlive a corrected setting, and one table's
+ * refusal would hold up all others.
+ *
+ *     the rows were made for other columns, or with another mapping ─┐
+ *     the database refuses them                                      │
+ *       ├ an earlier process has staged them ────────────────────────┤
+ *       ├ their topic can be paused ─────────────────────────────────┴─► the database lacks the
+ *       │     batch, nothing else has had an effect, and the inputs have its records ─► taken back
+ *       └ otherwise the job stops, and the batch stays staged: the inputs may lose its records */
+#include "job/database/database_internal.h"
+
+#include "base/failpoint.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "job/core/delivery_producer.h"
+#include "job/core/keeper_ledger.h"
+#include "job/core/topics_inputs.h"
+#include "job/database/database_progress.h"
+#include "ledger/ledger_database.h"
+#include "ledger/ledger_edit.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+/* ---- what keeps a batch staged ---- */
+
+/* Compaction removes records, too, so only reading them tells. */
+static bool staged_is_in_inputs(struct job *job, bool *is_out, struct err *err)
+{
+    const struct batch *batch = &job->active.plan;
+    int64_t *from = mem_array(batch->range_count, sizeof(*from));
+    struct records records = {0};
+    bool ok;
+
+    *is_out = true;
+    for (size_t i = 0; i < batch->range_count; i++) {
+        const struct range *range = &batch->ranges[i];
+        const struct ledger_input *input = topics_inputs_find(
+            &job->topics, batch->definition.inputs[range->input].topic, range->partition);
+
+        *is_out &= input != NULL && input->next_offset == range->until &&
+                   topics_has_input(&job->topics, input);
+        from[i] = range->from;
+    }
+    ok = !*is_out || stage_read_again(job, from, &records, err);
+    *is_out &= (int64_t)records.count == batch->sql.records;
+    records_deinit(&records);
+    free(from);
+    return ok;
+}
+
+/* Kafka gets the outbox after the database has the rows. But the database may be restored. */
+static bool staged_is_unsent(struct job *job, bool *is_out, struct err *err)
+{
+    const struct active_batch *active = &job->active;
+
+    if (active->outbox.count > 0 && !recovery_await_late(&job->recovery, err)) {
+        return false;
+    }
+    *is_out = !active->complete && active_batch_records(active, 0) == 0;
+    return true;
+}
+
+/* *obstacle_out: why the batch can't be taken back, for a message; NULL = it can. `is_wanted`:
+ * otherwise only the ledger is asked. */
+static bool staged_find_obstacle(struct job *job, bool is_wanted, const char **obstacle_out,
+                                 struct err *err)
+{
+    struct ledger_staged_effects effects;
+    bool is_unsent = true;
+    bool is_there = true;
+
+    *obstacle_out = NULL;
+    if (!delivery_await_disk(&job->delivery, true, err) ||
+        !ledger_database_staged_effects(job->runtime.ledger, &effects, err)) {
+        return false;
+    }
+    if (job->active.plan.range_count == 0) {
+        *obstacle_out = "it has read no input";
+    } else if (effects.has_changed_tables) {
+        *obstacle_out = "its SQL has changed tables of the ledger";
+    } else if (effects.has_skipped_row) {
+        *obstacle_out = "one of its rows is skipped";
+    } else if (is_wanted && (!staged_is_unsent(job, &is_unsent, err) ||
+                             !staged_is_in_inputs(job, &is_there, err))) {
+        return false;
+    } else if (!is_unsent) {
+        *obstacle_out = "Kafka has some of its output";
+    } else if (!is_there) {
+        *obstacle_out = "the input has lost some of its records";
+    }
+    return true;
+}
+
+/* ---- taking it back ---- */
+
+static bool take_back_store(void *arg, struct err *err)
+{
+    const struct job *job = arg;
+
+    return ledger_give_up_batch(job->runtime.ledger, err) &&
+           failpoint("database-take-back-before-commit", err);
+}
+
+/* Memory learns what the ledger knows. */
+static void take_back_apply(struct job *job)
+{
+    const struct batch *batch = &job->active.plan;
+    const struct targets *targets = output_table_targets(job->pipeline->table);
+    struct ledger_input *inputs = mem_array(batch->range_count, sizeof(*inputs));
+
+    for (size_t i = 0; i < batch->range_count; i++) {
+        const struct range *range = &batch->ranges[i];
+
+        inputs[i] = (struct ledger_input){.topic = batch->definition.inputs[range->input].topic,
+                                          .next_offset = range->from,
+                                          .leader_epoch = range->leader_epoch};
+    }
+    stage_give_up(job);
+    topics_settled(&job->topics, batch, inputs);
+    free(inputs);
+    for (size_t i = 0; targets != NULL && i < targets->topic_count; i++) {
+        targets->topics[i]->is_loaded = false;
+        targets->topics[i]->target->has_upsert = false;
+    }
+    settle_nothing(job);
+    tick_settled(&job->planner.tick, true);
+}
+
+/* `cause` is for the log. */
+static bool take_back(struct job *job, const char *cause, struct err *err)
+{
+    if (!runtime_transaction(&job->runtime, take_back_store, job, err) ||
+        !failpoint("database-take-back-after-commit", err)) {
+        return false;
+    }
+    log_notice("batch %" PRId64 " is taken back, and its records are read again: %s",
+               job->active.plan.number, cause);
+    take_back_apply(job);
+    return true;
+}
+
+static bool take_back_refuse(const struct job *job, const char *obstacle, struct err *err)
+{
+    return err_wrap(err,
+                    "batch %" PRId64 " stays staged, as %s. New settings or SQL can't change its "
+                    "rows",
+                    job->active.plan.number, obstacle);
+}
+
+/* The lock waits for a COMMIT that has had no answer (D1, one transaction). */
+static bool take_back_ask_database(struct database *database, void *is_lacking_out, struct err *err)
+{
+    const struct runtime *runtime = &database->job->runtime;
+    struct database_progress progress = {0};
+
+    if (!database_reach(database, err) ||
+        !postgres_job_begin(database->postgres, runtime->config->job_name, &database->begun,
+                            &progress.found, err) ||
+        !database_progress_judge(&progress, runtime->ledger, err)) {
+        return false;
+    }
+    *(bool *)is_lacking_out = progress.verdict == ROWS_LEVEL && !progress.found.is_shared;
+    return postgres_run(database->postgres, mem_text("ROLLBACK"), err);
+}
+
+static bool take_back_try(struct job *job, database_attempt *attempt, void *arg, struct err *err)
+{
+    const struct patience patience = loop_patience(&job->runtime.loop, -1);
+
+    postgres_wait_with(job->database->postgres, patience);
+    return database_keep_trying(job->database, attempt, arg, &patience, err);
+}
+
+static bool take_back_has_rows(const struct job *job)
+{
+    return job->database != NULL && !job->database->is_shared &&
+           job->active.outbox.rows.stamp[0] != '\0' &&
+           (job->active.phase == PHASE_STAGED || job->active.phase == PHASE_READ_BACK);
+}
+
+/* ---- rows that are outdated ---- */
+
+/* ERR_DECISION: the rows of output.table would lose a column's values. */
+static bool staged_check_columns(const struct rows_table *rows, const struct table_def *def,
+                                 struct err *err)
+{
+    /* The last one is ROWS_DELETES. */
+    for (size_t i = 0; def != NULL && rows->roles != NULL && i + 1 < rows->column_count; i++) {
+        if (table_def_column(def, rows->columns[i], strlen(rows->columns[i]), i) == NULL) {
+            return err_set(err, ERR_DECISION, 0,
+                           "the batch needs its table as it was: give %s its column \"%s\" back",
+                           rows->name, rows->columns[i]);
+        }
+    }
+    return true;
+}
+
+/* *why_out gets the error of staged_check_columns, if there is one. */
+static bool staged_check_tables(struct database *database, void *why_out, struct err *err)
+{
+    const struct rows *rows = &database->job->active.outbox.rows;
+    bool ok = database_reach(database, err);
+    bool fits = true;
+
+    for (size_t i = 0; ok && fits && i < rows->table_count; i++) {
+        struct table_def *def = NULL;
+
+        ok = rows->tables[i].count == 0 ||
+             postgres_tables_find(&database->tables, database->postgres, rows->tables[i].name, &def,
+                                  err);
+        fits = !ok || staged_check_columns(&rows->tables[i], def, why_out);
+    }
+    return ok;
+}
+
+bool database_take_back_outdated(struct job *job, struct err *err)
+{
+    const struct rows *rows = &job->active.outbox.rows;
+    const struct targets *targets;
+    struct err lost = {.kind = ERR_NONE};
+    const char *obstacle = NULL;
+    bool is_other = false;
+    bool is_lacking = false;
+
+    if (!take_back_has_rows(job) || job->pipeline->table == NULL ||
+        job->active.plan.range_count == 0) {
+        return true;
+    }
+    targets = output_table_targets(job->pipeline->table);
+    for (size_t i = 0; i < rows->table_count; i++) {
+        is_other |= rows->tables[i].count > 0 && rows->tables[i].mapping_id != targets->mapping_id;
+    }
+    if (!take_back_try(job, staged_check_tables, &lost, err) ||
+        ((is_other || lost.kind != ERR_NONE) &&
+         !take_back_try(job, take_back_ask_database, &is_lacking, err)) ||
+        (is_lacking && !staged_find_obstacle(job, true, &obstacle, err))) {
+        return false;
+    }
+    if (is_lacking && obstacle == NULL) {
+        return take_back(job, "its rows were made for other columns or settings", err);
+    }
+    if (is_lacking && lost.kind != ERR_NONE) {
+        *err = lost;
+        return take_back_refuse(job, obstacle, err);
+    }
+    return true;
+}
+
+/* ---- rows that are refused ---- */
+
+bool database_take_back(struct job *job, struct err *err)
+{
+    const bool may_fit = job->active.recovered;
+    const struct err why = *err;
+    const char *obstacle = NULL;
+    bool is_lacking = false;
+    bool is_wanted;
+
+    if (!take_back_has_rows(job) || (why.kind != ERR_DECISION && why.kind != ERR_SETTINGS)) {
+        return false;
+    }
+    is_wanted = may_fit || stage_pause_is_possible(job, &why);
+    records_deinit(&job->active.records); /* they are read again */
+    if (!take_back_try(job, take_back_ask_database, &is_lacking, err) || !is_lacking) {
+        *err = why;
+        return false;
+    }
+    if (!staged_find_obstacle(job, is_wanted, &obstacle, err)) {
+        return false;
+    }
+    *err = why;
+    if (obstacle != NULL) {
+        return take_back_refuse(job, obstacle, err);
+    }
+    return is_wanted && take_back(job, "the database refuses it", err) &&
+           (may_fit || stage_pause(job, &why));
+}
