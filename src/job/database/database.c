@@ -177,6 +177,7 @@ struct database_columns database_columns(struct database *database)
     return (struct database_columns){.postgres = database->postgres,
                                      .tables = &database->tables,
                                      .pipeline = database->job->pipeline,
+                                     .topics = &database->job->topics,
                                      .is_shared = database->is_shared,
                                      .wall_ms = clock_wall_ms(&database->job->runtime.clock)};
 }
@@ -251,7 +252,7 @@ static const struct batch *database_batch_to_load(const struct database *databas
     const struct job *job = database->job;
     const struct definition *definition = &job->topics.definition;
     struct targets *targets = output_table_targets(job->pipeline->table);
-    bool needs_all = false;
+    bool needs_all = job->active.phase == PHASE_IDLE;
 
     if (targets != NULL && job->runtime.config->source_database != NULL) {
         for (size_t i = 0; i < definition->input_count; i++) {

@@ -1,6 +1,7 @@
 #include "job/database/database_columns.h"
 
 #include "base/log.h"
+#include "job/core/topics.h"
 #include "table/def/table_form.h"
 #include "table/target/target_begin.h"
 
@@ -94,9 +95,6 @@ static bool columns_define_target(const struct database_columns *columns, struct
 {
     struct table_def *def = postgres_tables_peek(columns->tables, target->name);
 
-    if (def != NULL && !columns_check_target(columns, target, def, err)) {
-        return false;
-    }
     if (def != NULL && target->def != NULL && target->def->postgres.id != 0 &&
         def->postgres.id != target->def->postgres.id) {
         log_notice("the table %s was restored or recreated: the job goes on with it", def->name);
@@ -110,6 +108,9 @@ static bool columns_define_target(const struct database_columns *columns, struct
                              err)) {
         return false;
     }
+    if (def != NULL && !columns_check_target(columns, target, def, err)) {
+        return false;
+    }
     /* Untyped unions change no key, and only the spelling of bytes. */
     if (columns->is_shared && target->def != NULL &&
         (target->def->form & ~(unsigned)FORM_UNTYPED_UNIONS) != 0) {
@@ -121,6 +122,46 @@ static bool columns_define_target(const struct database_columns *columns, struct
             target->def->name);
     }
     return target_check(output_table_targets(columns->pipeline->table), target, err);
+}
+
+/* The topic of the target that the job reads now; NULL = all are paused, or no inputs any more. */
+static const char *columns_find_input(const struct topics *topics, const struct target *target)
+{
+    for (size_t i = 0; i < target->topics.count; i++) {
+        const char *topic = target->topics.items[i];
+
+        if (strlist_has(&topics->config->input_topics, topic) && !topics_is_paused(topics, topic)) {
+            return topic;
+        }
+    }
+    return NULL;
+}
+
+/* All are defined, also after a refusal: their foreign keys tell which topics pause together. */
+static bool columns_define_list(const struct database_columns *columns, struct target *const *list,
+                                size_t count, struct err *err)
+{
+    bool ok = true;
+
+    for (size_t i = 0; i < count; i++) {
+        const char *input;
+        struct err why;
+
+        if (columns_define_target(columns, list[i], &why)) {
+            continue;
+        }
+        if (columns->topics == NULL || list[i]->topics.count == 0 ||
+            (why.kind != ERR_SETTINGS && why.kind != ERR_DECISION)) {
+            *err = why;
+            return false;
+        }
+        input = columns_find_input(columns->topics, list[i]);
+        if (ok && input != NULL) {
+            *err = why;
+            ok = err_about(err, input);
+        }
+    }
+    return ok;
 }
 
 static bool columns_load_list(const struct database_columns *columns, struct target *const *list,
@@ -141,9 +182,7 @@ static bool columns_load_list(const struct database_columns *columns, struct tar
     }
     ok = ok && output_table_store_defs(columns->pipeline->table, list, jsons, count,
                                        columns->wall_ms, err);
-    for (size_t i = 0; ok && i < count; i++) {
-        ok = columns_define_target(columns, list[i], err);
-    }
+    ok = ok && columns_define_list(columns, list, count, err);
     free((void *)names);
     free((void *)jsons);
     return ok;

@@ -7,11 +7,14 @@
 #include "postgres/postgres_table.h"
 #include "job/stage/pipeline.h"
 
+struct topics;
+
 struct database_columns {
     struct postgres *postgres; /* is connected */
     struct postgres_tables *tables;
     struct pipeline *pipeline;
-    bool is_shared; /* other processes fill the same tables */
+    const struct topics *topics; /* of a running job, which may have paused some; or NULL */
+    bool is_shared;              /* other processes fill the same tables */
     int64_t wall_ms;
 };
 

@@ -188,7 +188,7 @@ bool database_columns_create(const struct database_columns *columns, struct err 
 
         if (target->needs_ddl && target_needs_creating(target) &&
             !columns_create_for(columns, target, err)) {
-            return false;
+            return target_blame(target, err);
         }
     }
     return database_columns_alter(columns, err);

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "ledger/ledger_form.h"
 #include "ledger/ledger_state.h"
+#include "table/target/target_begin.h"
 
 /* The ledger's cache of schemas has PostgreSQL's definitions under this name of a registry. */
 #define CATALOG_REGISTRY "postgresql"
@@ -150,7 +151,8 @@ bool output_table_run_ddl(struct output_table *table, int64_t wall_ms, struct er
 
     for (size_t i = 0; ok && i < targets->count; i++) {
         if (targets->items[i]->needs_ddl) {
-            ok = catalog_create(table, targets->items[i], wall_ms, err);
+            ok = catalog_create(table, targets->items[i], wall_ms, err) ||
+                 target_blame(targets->items[i], err);
         }
     }
     if (ledger_finish(table->ledger, ok, err)) {

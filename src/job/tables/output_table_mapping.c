@@ -114,12 +114,13 @@ bool output_table_note_upserts(struct output_table *table, const struct batch_ru
         ok = ledger_state_find(table->ledger, STATE_UPSERTS, target->name, &state, err);
         if (ok && target->warnings.last_record > 0) {
             target->has_upsert = state == NULL || strcmp(state, "none") != 0;
-            ok = target->has_upsert || ledger_state_put(table->ledger, STATE_UPSERTS, target->name,
-                                                        "some", run->time_ms, err);
+            ok = target->has_upsert || ledger_state_stage(table->ledger, STATE_UPSERTS,
+                                                          target->name, "some", run->time_ms, err);
         } else if (ok && state == NULL) {
-            ok = output_table_has_batch(table, &target->topics, &target->has_upsert, err) &&
-                 (target->has_upsert || ledger_state_put(table->ledger, STATE_UPSERTS, target->name,
-                                                         "none", run->time_ms, err));
+            ok =
+                output_table_has_batch(table, &target->topics, &target->has_upsert, err) &&
+                (target->has_upsert || ledger_state_stage(table->ledger, STATE_UPSERTS,
+                                                          target->name, "none", run->time_ms, err));
         }
         free(state);
     }
@@ -193,7 +194,8 @@ bool output_table_judge_near_misses(struct output_table *table, const struct tab
         ok = target->near_miss.field == NULL ||
              ((config_shares_database(table->targets->config) ||
                output_table_has_upsert(table, target, &has_upsert, err)) &&
-              near_miss_judge(table->targets, target, has_upsert, catalog, err));
+              near_miss_judge(table->targets, target, has_upsert, catalog, err)) ||
+             target_blame(target, err);
     }
     return ok;
 }

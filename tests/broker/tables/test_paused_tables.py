@@ -86,6 +86,24 @@ def test_a_paused_topic_is_tried_ever_less_often_and_resumes_by_itself(new_copy,
     assert case.rows("SELECT count(*) FROM events WHERE kind = 'refusal'") == [(1,)]
 
 
+def test_faults_of_whole_tables_pause_their_topics(new_copy, database):
+    database.run('CREATE TABLE good (a int); CREATE TABLE odd (a int, oncesink_deletes text); CREATE TABLE shut (a int);'
+                 'REVOKE INSERT ON shut FROM current_user')
+    tables = ["good", "missing", "odd", "shut"]
+    case = new_copy(*tables)
+    feed(case, tables, [1])
+    case.service.start()
+    assert "rename that column" in await_pause(case, "odd")
+    assert "permission denied" in await_pause(case, "shut")
+    statement = await_pause(case, "missing").partition("The records ask for: ")[2]
+    database.await_rows("TABLE good", [(1,)])
+    database.run(f"{statement}; ALTER TABLE odd DROP oncesink_deletes; GRANT INSERT ON shut TO current_user")
+    case.service.signal(signal.SIGHUP)
+    for table in tables:
+        database.await_rows(f"SELECT a FROM {table}", [(1,)])
+    case.service.stop()
+
+
 def test_a_bad_record_pauses_one_table_of_the_ledger(new_case):
     case = new_case({"bad": 1, "good": 1}, sql="CREATE TABLE bad (a INTEGER CHECK (a < 100)); CREATE TABLE good (a INTEGER);",
                     **{"output.table": "{1}", "output.table.match": ".*-([^-]*)", "output.create.topics": "true"})

@@ -191,6 +191,7 @@ def test_a_staged_batch_keeps_its_mapping_and_a_rebuilt_ledger_gets_it(new_case,
     copy = Copy(new_case, database, "alone", **{RENAME: "firstName:given"})
     copy.feed(1, "Ada")
     assert copy.service.run(failpoint="database-before-commit:kill") == -9
+    copy.case.topics("delete_records", before={f"{copy.case.name}-in": {0: 1}})     # or it would be taken back
     del copy.settings[RENAME]
     copy.run(78)
     for file in copy.service.folder.glob("ledger.db*"):
