@@ -175,8 +175,8 @@ static bool refused_member_may_go(const struct database_refused *refused,
         unused += skips;
     }
     for (size_t i = 0; ok && unused > 0 && i < run->aside_count; i++) {
-        const struct ledger_record record = stage_ledger_record(
-            run->batch, run->records, &run->records->items[run->asides[i].record]);
+        const struct ledger_record record =
+            stage_kept_record(refused->job, run->batch, run->records, run->asides[i].record);
         bool is_skipped = false;
 
         ok = ledger_is_skipped(ledger, &record, &is_skipped, err);
@@ -347,8 +347,7 @@ void database_refused_attach_records(struct database_refused *refused, const str
         int64_t at = range < 0 ? -1 : records_find(records, (size_t)range, row->origin.offset);
 
         if (at >= 0) {
-            row->record =
-                stage_ledger_record(batch, records, records_make_whole(records, (size_t)at));
+            row->record = stage_kept_record(refused->job, batch, records, (size_t)at);
         }
     }
 }

@@ -356,9 +356,6 @@ bool pipeline_run(const struct config *config, struct ledger *ledger, struct pip
         return false;
     }
     warn_of_framing(run);
-    for (size_t i = 0; i < run->aside_count; i++) {
-        (void)records_make_whole(run->records, run->asides[i].record);
-    }
     if (run->batch->definition.on_bad_record != ON_BAD_RECORD_KEEP || batch_run_is_sample(run)) {
         add_error_records(pipeline, run);
     }

@@ -73,34 +73,25 @@ bool stage_open(struct job *job, struct err *err)
 
 /* ---- the transaction ---- */
 
-struct ledger_record stage_ledger_record(const struct batch *batch, const struct records *records,
-                                         const struct input_record *input)
-{
-    const struct range *range = &batch->ranges[input->range];
-    const struct raw_bytes raw = records_raw(records, input);
-
-    assert(input->schema == 0);
-    return (struct ledger_record){
-        .topic = batch->definition.inputs[range->input].topic,
-        .partition = range->partition,
-        .offset = input->offset,
-        .timestamp_ms = input->timestamp_ms,
-        .key = raw.key.at,
-        .key_size = raw.key.size,
-        .value = raw.value.at,
-        .value_size = raw.value.size,
-        .headers = input->headers.at,
-        .headers_size = input->headers.size,
-    };
-}
-
 struct ledger_record stage_kept_record(const struct job *job, const struct batch *batch,
                                        struct records *records, size_t index)
 {
+    const struct range *range = &batch->ranges[records->items[index].range];
     struct input_record kept;
 
     (void)pipeline_keep_record(job->pipeline, batch, records, index, &kept);
-    return stage_ledger_record(batch, records, &kept);
+    return (struct ledger_record){
+        .topic = batch->definition.inputs[range->input].topic,
+        .partition = range->partition,
+        .offset = kept.offset,
+        .timestamp_ms = kept.timestamp_ms,
+        .key = kept.key.at,
+        .key_size = kept.key.size,
+        .value = kept.value.at,
+        .value_size = kept.value.size,
+        .headers = kept.headers.at,
+        .headers_size = kept.headers.size,
+    };
 }
 
 static bool store_set_aside(const struct staging *staging, struct err *err)

@@ -39,11 +39,6 @@ struct patience stage_patience(struct job *job);
 struct ledger_record stage_kept_record(const struct job *job, const struct batch *batch,
                                        struct records *records, size_t index);
 
-/* One of the batch's records as the ledger keeps it: with its own bytes, which are borrowed. Its
- * value must be whole (records_make_whole). */
-struct ledger_record stage_ledger_record(const struct batch *batch, const struct records *records,
-                                         const struct input_record *input);
-
 /* ── a member's batch ────────────────────────────────────────────────────────────────────────── */
 
 /* Plans a batch of these ranges that reads nothing, and runs no pipeline: phase PLANNED. Takes the
