@@ -178,6 +178,10 @@ static void changes_give_part(struct changes_cursor *cursor, sqlite3_context *co
     struct conversion conversion = {.kind = COLUMN_JSON};
     struct change_part part;
 
+    if (user_sql_json_refuse_zero(cursor->sql->json, context,
+                                  is_key ? record->key : record->value)) {
+        return;
+    }
     if (!cursor->is_read) {
         change_read(&cursor->change, &cursor->schemas, run->batch, run->records,
                     cursor->order[cursor->at]);

@@ -137,11 +137,13 @@ MUST_CHECK bool user_sql_json_add(sqlite3 *db, struct user_sql_json **json_out);
 MUST_CHECK bool user_sql_json_choose(struct user_sql *sql, enum pipeline_json setting,
                                      struct err *err);
 
-/* Finds out which warnings this text and this ledger need. Each comes once. */
+/* Finds out whether user_sql_json_refuse_zero applies to this text and this SQLite. */
 MUST_CHECK bool user_sql_json_watch(struct user_sql *sql, struct err *err);
 
-/* After a run: warns if json_each or json_tree may have cut a text of its records. */
-void user_sql_json_warn_of_zeros(struct user_sql_json *json, const struct batch_run *run);
+/* True, and the context has the error: the SQL's json_each or json_tree would truncate a string of
+ * this key or value. */
+bool user_sql_json_refuse_zero(const struct user_sql_json *json, sqlite3_context *context,
+                               struct bytes text);
 
 /* Frees the text that was parsed last. */
 void user_sql_json_forget(struct user_sql_json *json);

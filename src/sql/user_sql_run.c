@@ -29,7 +29,6 @@ void user_sql_leave_run(struct user_sql *sql)
     if (sql->last != NULL) {
         run->last = (size_t)(sql->last - run->records->items);
     }
-    user_sql_json_warn_of_zeros(sql->json, run);
     user_sql_json_forget(sql->json);
     sqlite3_hard_heap_limit64(0);
     sql->run = NULL;

@@ -147,10 +147,14 @@ void user_table_give(sqlite3_context *context, struct user_sql *sql, struct inpu
         sqlite3_result_int64(context, record->timestamp_ms);
         break;
     case BATCH_KEY:
-        give_bytes(context, &record->key, &record->key_is_text);
+        if (!user_sql_json_refuse_zero(sql->json, context, record->key)) {
+            give_bytes(context, &record->key, &record->key_is_text);
+        }
         break;
     case BATCH_VALUE:
-        give_bytes(context, &record->value, &record->value_is_text);
+        if (!user_sql_json_refuse_zero(sql->json, context, record->value)) {
+            give_bytes(context, &record->value, &record->value_is_text);
+        }
         break;
     case BATCH_HEADERS:
         if (record->headers.size >= 0) {

@@ -430,11 +430,11 @@ SAMPLE
     while read -r path better; do
         echo "INSERT INTO output (value) SELECT value ->> '$path' FROM batch" >p.sql
         run_it --try
-        [ "$(grep -c warning complaints)" -eq 1 ]
+        [ "$(grep -c 'finds nothing' complaints)" -eq 1 ]
         [[ $complaints == *"the path '$path' finds nothing"*"write '$better'"* ]]
         echo "INSERT INTO output (value) SELECT value ->> '$better' FROM batch" >p.sql
         run_it --try
-        [[ ${lines[3]} == *'"payload":"5"}' && $complaints != *warning* ]]
+        [[ ${lines[3]} == *'"payload":"5"}' && $complaints != *"finds nothing"* ]]
     done <<'PATHS'
 $.geo.lat $."geo.lat"
 $.at.x.y $.at."x.y"
@@ -477,7 +477,12 @@ FORMATS
     printf '%s\n' '{"payload":["a\u0000b"]}' '' '{"payload":["a\u0000b"]}' >sample
     run_it --try
     [[ ${lines[0]} == *'"payload":"a\u0000b"}' ]]
-    [[ ${lines[0]} == *'"key":"a\u0000b"'* ]] || [ "$(grep -c 'json_tree end a string there' complaints)" -eq 1 ]
+    echo 'INSERT INTO output (value) SELECT j.value FROM batch b, json_each(b.value) j' >p.sql
+    run_it --try
+    [[ $output == *'"payload":"a\u0000b"'* ]] || [[ $status -eq 77 && $complaints == *"json_tree end a string there"* ]]
+    printf '%s\n' '{"payload":["a\\u0000b"]}' >sample
+    run_it --try
+    [ "$status" -eq 0 ]
 }
 
 @test "a number beyond 64 bits is a text with all its digits" {
