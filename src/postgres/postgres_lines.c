@@ -217,17 +217,16 @@ static char writer_take_flag(const struct postgres_writer *writer, const struct 
     *is_text_out = flag == ROWS_TEXT;
     switch (flag) {
     case ROWS_DEFAULT:
-        return FLAG_DEFAULT;
     case ROWS_MISSING:
-        return FLAG_MISSING;
+        return FLAG_DEFAULT;
     case ROWS_KEPT:
-        return FLAG_KEPT;
+        return map->is_left_alone ? FLAG_DEFAULT : FLAG_KEPT;
     case ROWS_UNAVAILABLE:
         return FLAG_UNAVAILABLE;
     case ROWS_OBSOLETE:
         return FLAG_OBSOLETE;
     case ROWS_MAYBE_TOAST:
-        return writer->arrays.purpose == ARRAYS_FOR_OLD_VALUES ? FLAG_MAYBE_TOAST : FLAG_VALUE;
+        return FLAG_MAYBE_TOAST;
     case ROWS_NO_FLAG:
     case ROWS_TEXT:
         break;
@@ -276,8 +275,6 @@ static void round_row_add_value(struct postgres_writer *writer, struct round_row
                                 size_t at, struct bytes value)
 {
     struct column_map *map = &writer->maps[at];
-    bool may_be_unchanged_toast =
-        rows_take_flag(&(struct bytes){value.at, value.size}) == ROWS_MAYBE_TOAST;
     bool is_text;
     char flag = writer_take_flag(writer, map, &value, &is_text);
     bool is_kept = flag == FLAG_KEPT || flag == FLAG_UNAVAILABLE || flag == FLAG_OBSOLETE ||
@@ -286,8 +283,11 @@ static void round_row_add_value(struct postgres_writer *writer, struct round_row
     if (map->column == NULL) {
         return;
     }
-    writer->may_be_unchanged_toast |=
-        may_be_unchanged_toast && warning_is_due(WARN_ERASED_VALUE, map->column->subject);
+    if (flag == FLAG_MAYBE_TOAST) {
+        map->may_be_toast = true;
+        planned->toast_nulls = (planned->toast_nulls + at + 1) * UINT64_C(1099511628211);
+        flag = FLAG_VALUE;
+    }
     planned->is_needed |= !is_kept && column_map_may_refuse(map, value, flag);
     if (flag != FLAG_VALUE) {
         writer->has_flags = true;
@@ -295,8 +295,6 @@ static void round_row_add_value(struct postgres_writer *writer, struct round_row
         map->has_defaults |= !is_kept;
         if (is_kept) {
             planned->kept = (planned->kept + (at << 8) + (uint8_t)flag) * UINT64_C(1099511628211);
-        } else if (writer->nulls_are_defaults && planned->writes) {
-            postgres_resets_warn_of_default(writer->def, map->column);
         }
     }
     /* A default may be another value each time. */
@@ -412,6 +410,39 @@ bool postgres_writer_init(struct postgres_writer *writer, struct err *err)
     return true;
 }
 
+/* A table's own column, such as `created`, is kept by each write. That needs no merge, unless the
+ * row that ON CONFLICT tries first may fail, or go elsewhere, for its default. */
+static void writer_find_left_alone(struct postgres_writer *writer)
+{
+    const struct rows_table *rows = writer->from->rows;
+    bool has_any = rows->roles != NULL;
+
+    for (struct column_map *map = writer->maps; map < writer->maps + writer->width; map++) {
+        const struct column *column = map->column;
+
+        map->is_left_alone = has_any && column != NULL && !column->is_checked &&
+                             !column->is_domain && !column->is_partition_key && !map->is_unique &&
+                             (!column->is_required || column->default_expr != NULL) &&
+                             writer->def->postgres.order != ORDER_SINGLE;
+    }
+    for (size_t row = 0; has_any && row < rows->count; row++) {
+        struct bytes rest = writer->lines[row];
+        enum rows_op op = rows_op(rows, rest);
+
+        if (op != ROWS_WRITE && op != ROWS_REPLACE) {
+            continue;
+        }
+        has_any = false;
+        (void)rows_take_value(&rest);
+        for (size_t i = 0; i < writer->width; i++) {
+            struct bytes value = rows_take_value(&rest);
+
+            writer->maps[i].is_left_alone &= rows_take_flag(&value) == ROWS_KEPT;
+            has_any |= writer->maps[i].is_left_alone;
+        }
+    }
+}
+
 void postgres_writer_read_rows(struct postgres_writer *writer)
 {
     const struct rows_table *rows = writer->from->rows;
@@ -420,6 +451,9 @@ void postgres_writer_read_rows(struct postgres_writer *writer)
     writer->count = 0;
     writer->lines = rows_lines(rows);
     writer->rows = mem_grow(NULL, rows->count + 1, sizeof(*writer->rows));
+    if (writer_has_key(writer) && rows->count > 0) {
+        writer_find_left_alone(writer);
+    }
     for (size_t row = 0; row < rows->count; row++) {
         /* A staged section without roles may have deletes that can find no row. */
         bool is_void = rows->roles == NULL && !writer_has_key(writer) &&
@@ -488,8 +522,7 @@ void postgres_writer_add_to_arrays(struct postgres_writer *writer, struct bytes 
     struct buffer *first = arrays->items + (is_second ? count : 0);
     struct buffer *array = first + 1;
     char *flags = buffer_room(&writer->flags, writer->width + 1);
-    bool sends_flags = writer->has_flags || arrays->purpose == ARRAYS_FOR_OLD_VALUES;
-    int64_t flag_count = sends_flags ? (int64_t)writer->width : -1;
+    int64_t flag_count = writer->has_flags ? (int64_t)writer->width : -1;
 
     assert(!is_second || arrays->rows > 0);
     for (size_t i = 0; (arrays->rows == 0 || is_second) && i < count; i++) {
@@ -509,6 +542,10 @@ void postgres_writer_add_to_arrays(struct postgres_writer *writer, struct bytes 
             array_add(array++, value);
         } else {
             flags[i] = FLAG_VALUE;
+        }
+        if (flags[i] == FLAG_MAYBE_TOAST) {
+            arrays->may_erase = true;
+            flag_count = (int64_t)writer->width;
         }
     }
     if (arrays->adds_update) {
@@ -535,7 +572,10 @@ bool postgres_writer_send(struct postgres_writer *writer, enum statement stateme
         }
         array_end(&arrays->items[i], arrays->rows);
     }
-    arrays->rows = arrays->size = 0;
+    if (statement != STATEMENT_ERASES) {
+        arrays->rows = arrays->size = 0;
+        arrays->may_erase = false;
+    }
     return postgres_send_with(writer->postgres, writer->statements[statement], POSTGRES_TEXT_ARRAY,
                               arrays->items, count, err);
 }

@@ -19,7 +19,7 @@
 /* The lists that the statements are made of. Each column adds itself to those that concern it. */
 struct lists {
     struct buffer names, values, keys, same_key, new_key, has_new_key;
-    struct buffer excluded, updates, equal, deleted, filled, copied, from_copy;
+    struct buffer excluded, updates, equal, deleted, copied, from_copy;
     struct buffer same_wider_key; /* same_key, and the columns that widen it */
     bool overrides;               /* an identity gets values */
     bool may_update;
@@ -79,16 +79,19 @@ static void lists_add_value(struct lists *lists, const struct column_map *map, s
     char *value;
 
     if ((map->has_defaults || map->is_kept) && column->default_expr != NULL) {
-        value = mem_print(
-            "CASE WHEN substr(" FLAGS ", %zu, 1) IN ('%c', '%c') THEN s.%s ELSE (%s)::%s END", at,
-            FLAG_VALUE, FLAG_PLACEHOLDER, name, column->default_expr, column->cast);
+        value = mem_print("CASE WHEN substr(" FLAGS
+                          ", %zu, 1) IN ('%c', '%c', '%c') THEN s.%s ELSE (%s)::%s END",
+                          at, FLAG_VALUE, FLAG_PLACEHOLDER, FLAG_MAYBE_TOAST, name,
+                          column->default_expr, column->cast);
     } else {
         value = mem_print("s.%s", name);
     }
     strbuf_list(&lists->values, ", ", "%s", value);
     if (lists->may_update && column->generation != GENERATED_ALWAYS) {
-        strbuf_list(&lists->excluded, ", ", "%s = excluded.%s", name, name);
         strbuf_list(&lists->from_copy, ", ", "%s = s.%s", name, name);
+    }
+    if (lists->may_update && column->generation != GENERATED_ALWAYS && !map->is_left_alone) {
+        strbuf_list(&lists->excluded, ", ", "%s = excluded.%s", name, name);
         if (map->is_kept) {
             strbuf_list(&lists->updates, ", ",
                         "%s = CASE WHEN substr(" FLAGS
@@ -115,14 +118,8 @@ static void lists_init(struct lists *lists, const struct postgres_writer *writer
         const char *name = map->column == NULL ? NULL : map->column->sql_name;
 
         if (name == NULL) {
-            strbuf_list(&lists->filled, ", ", "'0'");
             continue;
         }
-        /* A large value may be compressed to a few bytes. Only then is its text worth making. */
-        strbuf_list(&lists->filled, ", ",
-                    "coalesce(1 + (pg_column_size(t.%s) >= %d OR octet_length(t.%s::text) >= %d)"
-                    "::int, 0)::text",
-                    name, ROW_LARGE_BYTES, name, ROW_LARGE_BYTES);
         if (map->is_key || (map->source != FROM_FIELD && map->source != FROM_VALUE)) {
             strbuf_list(&lists->copied, ", ", "n.%s", name);
         } else {
@@ -148,11 +145,11 @@ static void lists_init(struct lists *lists, const struct postgres_writer *writer
 
 static void lists_deinit(struct lists *lists)
 {
-    struct buffer *all[] = {&lists->names,     &lists->values,        &lists->keys,
-                            &lists->same_key,  &lists->new_key,       &lists->has_new_key,
-                            &lists->excluded,  &lists->updates,       &lists->equal,
-                            &lists->deleted,   &lists->filled,        &lists->copied,
-                            &lists->from_copy, &lists->same_wider_key};
+    struct buffer *all[] = {&lists->names,         &lists->values,  &lists->keys,
+                            &lists->same_key,      &lists->new_key, &lists->has_new_key,
+                            &lists->excluded,      &lists->updates, &lists->equal,
+                            &lists->deleted,       &lists->copied,  &lists->from_copy,
+                            &lists->same_wider_key};
 
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         buffer_deinit(all[i]);
@@ -429,16 +426,37 @@ static void add_spared(struct buffer *text, const struct postgres_writer *writer
 
 /* If an index has the key, OFFSET 0 makes the planner look each row up. For a join it would expect
  * each lookup to search all partitions, and might read them all instead. */
-static void add_old_values(struct buffer *text, const struct postgres_writer *writer,
-                           const struct lists *lists)
+static void add_erases(struct buffer *text, const struct postgres_writer *writer,
+                       const struct lists *lists)
 {
-    strbuf_add(text, "SELECT " FLAGS ", o.filled FROM ");
+    struct buffer sizes = {0};
+
+    for (const struct column_map *map = writer->maps; map < writer->maps + writer->width; map++) {
+        if (map->column != NULL) {
+            strbuf_list(&sizes, ", ", "pg_column_size(t.%s)", map->column->sql_name);
+        }
+    }
+    strbuf_add(text, "SELECT " RAISE("'%c' || o.at") " FROM ", REFUSAL_ERASES);
     add_source(text, writer, 1);
-    strbuf_add(
-        text, " s, LATERAL (SELECT array_to_string(ARRAY[%s], '') FROM %s t WHERE %s%s) o (filled)",
-        lists->filled.at, writer->def->name,
-        writer_needs_merge(writer) ? lists->same_key.at : lists->same_wider_key.at,
-        writer_needs_merge(writer) ? "" : " OFFSET 0");
+    strbuf_add(text, " s, LATERAL (SELECT CASE");
+    for (size_t i = 0; i < writer->width; i++) {
+        if (writer->maps[i].may_be_toast) {
+            const char *name = writer->maps[i].column->sql_name;
+
+            strbuf_add(text,
+                       " WHEN substr(" FLAGS ", %zu, 1) = '%c' AND pg_column_size(t.%s) >= %d AND "
+                       "(SELECT sum(least(coalesce(n, 0), pg_column_size(t.%s))) FROM "
+                       "unnest(ARRAY[%s]) n) >= %d THEN %zu",
+                       i + 1, FLAG_MAYBE_TOAST, name, ROW_LARGE_BYTES, name, sizes.at,
+                       ROW_TOASTED_BYTES, i + 1);
+        }
+    }
+    strbuf_add(text, " END FROM %s t WHERE %s", writer->def->name,
+               writer_needs_merge(writer) ? lists->same_key.at : lists->same_wider_key.at);
+    add_condition(text, "AND", version_guard_for_write(&writer->guard, "s"));
+    strbuf_add(text, "%s) o (at) WHERE o.at IS NOT NULL",
+               writer_needs_merge(writer) ? "" : " OFFSET 0");
+    buffer_deinit(&sizes);
 }
 
 static void add_numbered_source(struct buffer *text, const struct postgres_writer *writer)
@@ -530,9 +548,9 @@ char *statement_text(const struct postgres_writer *writer, enum statement statem
         strbuf_add(&text, " WHERE EXISTS (SELECT FROM %s t WHERE %s) ORDER BY 1", writer->def->name,
                    lists.same_key.at);
         break;
-    case STATEMENT_OLD_VALUES:
+    case STATEMENT_ERASES:
     case STATEMENTS:
-        add_old_values(&text, writer, &lists);
+        add_erases(&text, writer, &lists);
         break;
     }
     lists_deinit(&lists);

@@ -111,23 +111,17 @@ static bool chunk_send(struct chunk *chunk, enum statement statement, const stru
 {
     struct postgres_writer *writer = chunk->writer;
 
-    chunk_count_sent(chunk, writer->arrays.rows == 1 ? (size_t)(last - writer->rows) : SIZE_MAX);
     if (statement == STATEMENT_WRITE && writer->method == WRITE_INSERT) {
         statement = STATEMENT_INSERT;
     }
-    return postgres_writer_send(writer, statement, err);
-}
-
-/* For the first statements after the chunk's savepoint. The rollback also frees their locks: a
- * query of a partitioned table locks each partition. */
-static bool chunk_send_and_undo(struct chunk *chunk, enum statement statement,
-                                const struct round_row *last, struct err *err)
-{
-    if (!chunk_send(chunk, statement, last, err)) {
+    if (writer->arrays.may_erase &&
+        (statement == STATEMENT_WRITE || statement == STATEMENT_MERGE ||
+         statement == STATEMENT_DELETE) &&
+        !chunk_send(chunk, STATEMENT_ERASES, last, err)) {
         return false;
     }
-    chunk_count_sent(chunk, SIZE_MAX);
-    return postgres_send(chunk->writer->postgres, "ROLLBACK TO chunk", err);
+    chunk_count_sent(chunk, writer->arrays.rows == 1 ? (size_t)(last - writer->rows) : SIZE_MAX);
+    return postgres_writer_send(writer, statement, err);
 }
 
 static bool chunk_send_move(struct chunk *chunk, enum statement statement,
@@ -186,7 +180,11 @@ static bool chunk_send_left_out(struct chunk *chunk, const struct round_row *las
     if (last->statement != STATEMENT_WRITE || !chunk->writer->needs_trying) {
         return chunk_send(chunk, STATEMENT_READ, last, err);
     }
-    return chunk_send_and_undo(chunk, STATEMENT_TRY, last, err);
+    if (!chunk_send(chunk, STATEMENT_TRY, last, err)) {
+        return false;
+    }
+    chunk_count_sent(chunk, SIZE_MAX);
+    return postgres_send(chunk->writer->postgres, "ROLLBACK TO chunk", err);
 }
 
 static bool chunk_send_rounds(struct chunk *chunk, size_t from, size_t until, struct err *err)
@@ -227,7 +225,7 @@ static bool writer_explain_refusal(const struct postgres_writer *writer, struct 
 {
     const char *found = strstr(err->text, REFUSAL);
     const char *cause = found == NULL ? "" : found + strlen(REFUSAL);
-    size_t position = strtoul(cause, NULL, 10);
+    size_t position = strtoul(cause + (cause[0] == REFUSAL_ERASES ? 1 : 0), NULL, 10);
 
     if (cause[0] == REFUSAL_TRUNCATE || cause[0] == REFUSAL_DELETE) {
         err_set(err, ERR_CONTENT, 0, "PostgreSQL: %s: " ROW_NO_AGE,
@@ -240,16 +238,21 @@ static bool writer_explain_refusal(const struct postgres_writer *writer, struct 
                 writer->from->other_job);
     } else if (cause[0] == REFUSAL_NO_EQUAL) {
         err_set(err, ERR_CONTENT, 0, "PostgreSQL: " ROW_NO_EQUAL);
-    } else if (position > 0 && position <= writer->width) {
+    } else if (position == 0 || position > writer->width) {
+        return false;
+    } else if (cause[0] == REFUSAL_ERASES) {
+        struct row row = {0};
+
+        row_refuse_erasing(&row, writer->from->rows->columns[position - 1]);
+        err_set(err, ERR_CONTENT, 0, "PostgreSQL: %s", row.fault);
+    } else {
         err_set(err, ERR_CONTENT, 0, "PostgreSQL: %s: " ROW_NO_OLD_VALUE,
                 writer->from->rows->columns[position - 1]);
-    } else {
-        return false;
     }
     return true;
 }
 
-static void writer_take_old_values(void *arg, size_t statement)
+static void writer_take_answer(void *arg, size_t statement)
 {
     const struct postgres_writer *writer = arg;
 
@@ -263,7 +266,7 @@ static bool chunk_run(struct chunk *chunk, size_t from, size_t until, struct err
 
     chunk->sent_count = 0;
     if (chunk_send_savepoint(chunk, err) && chunk_send_rounds(chunk, from, until, err) &&
-        postgres_finish_rows(postgres, writer_take_old_values, chunk->writer, err)) {
+        postgres_finish_rows(postgres, writer_take_answer, chunk->writer, err)) {
         return true;
     }
     chunk->may_be_value =
@@ -390,26 +393,6 @@ static bool writer_search(struct chunk *chunk, struct err *err)
     return true;
 }
 
-/* An error is ignored here: a row whose key PostgreSQL can't read is refused later. */
-static bool writer_warn_of_resets(struct chunk *chunk, struct err *err)
-{
-    struct postgres_writer *writer = chunk->writer;
-    bool ok = true;
-
-    for (size_t from = 0; ok && !writer->from->has_failed && from < writer->count;) {
-        size_t until = chunk_limit_end(writer->from, from, writer->count);
-
-        if (postgres_resets_collect(writer, from, until)) {
-            ok = chunk_send_savepoint(chunk, err) &&
-                 chunk_send_and_undo(chunk, STATEMENT_OLD_VALUES, writer->rows, err) &&
-                 (postgres_finish_rows(writer->postgres, writer_take_old_values, writer, err) ||
-                  postgres_write_roll_back(writer->postgres, err));
-        }
-        from = until;
-    }
-    return ok;
-}
-
 /* Runs the usual statements without any row, so that PostgreSQL checks them and the permissions. */
 static bool writer_try_statements(struct postgres_writer *writer, struct err *err)
 {
@@ -448,7 +431,7 @@ bool postgres_write(struct postgres *postgres, const struct postgres_rows *rows,
     } else if (ok) {
         ok = (writer.method != WRITE_PARTITIONED ||
               postgres_partitions_choose_upserts(&writer, err)) &&
-             writer_warn_of_resets(&chunk, err) && writer_search(&chunk, err);
+             writer_search(&chunk, err);
     }
     postgres_writer_deinit(&writer);
     free(chunk.sent);
@@ -504,9 +487,6 @@ static bool pipelined_send(struct pipelined *pipelined, struct err *err)
         struct pipelined_span *span = &pipelined->spans[pipelined->count++];
 
         ok = chunk_send_savepoint(chunk, err);
-        if (ok && postgres_resets_collect(&writer, 0, writer.count)) {
-            ok = chunk_send_and_undo(chunk, STATEMENT_OLD_VALUES, writer.rows, err);
-        }
         span->head = chunk->sent_count;
         ok = ok && chunk_send_rounds(chunk, 0, writer.count, err);
         span->end = chunk->sent_count;
@@ -525,7 +505,7 @@ static size_t pipelined_find(struct pipelined *pipelined, size_t statement)
     return pipelined->at;
 }
 
-static void pipelined_take_old_values(void *arg, size_t statement)
+static void pipelined_take_answer(void *arg, size_t statement)
 {
     struct pipelined *pipelined = arg;
 
@@ -547,7 +527,7 @@ bool postgres_write_pipelined(struct postgres *postgres, struct postgres_rows *t
     ok = ok && (!is_last || postgres_send(postgres, "SET CONSTRAINTS ALL IMMEDIATE", err));
     *written_out = pipelined.count;
     if (ok && (pipelined.count > 0 || is_last) &&
-        !postgres_finish_rows(postgres, pipelined_take_old_values, &pipelined, err)) {
+        !postgres_finish_rows(postgres, pipelined_take_answer, &pipelined, err)) {
         size_t statement = postgres_refused_line(postgres);
         size_t failed = *written_out = pipelined_find(&pipelined, statement);
 

@@ -19,6 +19,7 @@ struct postgres_rows {
     const struct rows_table *rows;
     bool is_small;          /* the batch has many more rows: these aren't worth a round trip */
     bool has_other_mapping; /* than the job has now: postgres_write_pipelined stops before them */
+    bool is_of_sql;         /* the job has no output.table */
     const bool *left_out;   /* of each row: it isn't written; NULL = all are */
     char *other_job; /* its rows are in the table, too, so a truncate is refused; NULL = none */
     size_t rows_max; /* of one round trip; 0 = no limit */

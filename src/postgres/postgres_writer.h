@@ -2,7 +2,7 @@
  *
  *     postgres_write.c       which rows are refused
  *     postgres_bad_value.c   which of a row's values is the cause
- *     postgres_resets.c      which old values the rows erase
+ *     postgres_resets.c      what the answers of writes tell
  *     postgres_partitions.c  which rows need only their own partition
  *     postgres_lines.c       what the rows are, and their values for PostgreSQL
  *     postgres_statement.c   the SQL
@@ -30,7 +30,7 @@
  *   MERGE        it doesn't work, for some row or for all  UPDATE, else INSERT
  *
  * COPY is for many rows without flags or deletes: writer_copies tells. A row with a key that keeps
- * an old value is merged under any method. */
+ * an old value is merged under any method, unless the column `is_left_alone`. */
 enum write_method { WRITE_APPEND, WRITE_INSERT, WRITE_UPSERT, WRITE_PARTITIONED, WRITE_MERGE };
 
 enum statement {
@@ -43,8 +43,8 @@ enum statement {
     STATEMENT_MOVE,
     STATEMENT_FREE_KEY, /* before it, for ROWS_MOVE_REPLACES: deletes the row with the new key */
     STATEMENT_TRUNCATE,
-    STATEMENT_SPARED,     /* after it: a plus sign and another topic that still has rows */
-    STATEMENT_OLD_VALUES, /* for each column of an old row: 0 NULL, 2 a large value, else 1 */
+    STATEMENT_ERASES, /* fails if a FLAG_MAYBE_TOAST would erase a value of TOAST size */
+    STATEMENT_SPARED, /* after it: a plus sign and another topic that still has rows */
     /* The numbers of some of the rows, from 1 on: see postgres_partitions.c. */
     STATEMENT_NOT_IN_PLACE,
     STATEMENT_ELSEWHERE,
@@ -56,12 +56,11 @@ enum statement {
 enum {
     FLAG_VALUE = 'v',
     FLAG_DEFAULT = 'd',
-    FLAG_MISSING = 'm',
     FLAG_KEPT = 'k',
     FLAG_UNAVAILABLE = 'u',
     FLAG_OBSOLETE = 'o',
     FLAG_PLACEHOLDER = 'p', /* from SQL: as FLAG_KEPT, but a new row gets the value */
-    FLAG_MAYBE_TOAST = 'q', /* only STATEMENT_OLD_VALUES gets it; the others get FLAG_VALUE */
+    FLAG_MAYBE_TOAST = 'q', /* a null */
     FLAG_UPDATE = 'x',      /* after the flags of all values: the row should be in the table */
 };
 
@@ -72,7 +71,8 @@ enum {
     REFUSAL_NO_EQUAL = 'e',
     REFUSAL_TRUNCATE = 't',
     REFUSAL_DELETE = 'd',
-    REFUSAL_OTHER_JOB = 'j'
+    REFUSAL_OTHER_JOB = 'j',
+    REFUSAL_ERASES = 'q', /* the value's position follows */
 };
 
 /* One column of the staged rows, and the table's column that it goes to. */
@@ -86,11 +86,12 @@ struct column_map {
     bool skips_coercion; /* coerce_value has nothing to do */
     bool has_defaults;   /* in some row it is a default, */
     bool is_kept;        /* … or stays as it is */
+    bool is_left_alone;  /* it stays in all rows, so an upsert just doesn't update it */
+    bool may_be_toast;   /* in some row it has FLAG_MAYBE_TOAST */
 };
 
 enum arrays_purpose {
     ARRAYS_FOR_WRITING,
-    ARRAYS_FOR_OLD_VALUES, /* each row has its flags */
     ARRAYS_FOR_PARTITIONS, /* only the columns of the table's key have values */
 };
 
@@ -101,6 +102,7 @@ struct arrays {
     size_t size; /* bytes of all */
     enum arrays_purpose purpose;
     bool adds_update; /* the next row gets FLAG_UPDATE */
+    bool may_erase;   /* one of the rows has FLAG_MAYBE_TOAST */
 };
 
 struct postgres_writer {
@@ -111,7 +113,7 @@ struct postgres_writer {
     struct column_map *maps;
     size_t width;
     enum write_method method;
-    bool nulls_are_defaults; /* rows_table.roles tells when */
+    bool nulls_are_defaults; /* in some columns: the end of rows.h's opening tells */
     bool knows_unique;       /* rows get their round_row.unique */
     struct version_guard guard;
     bool is_guarded; /* that has a condition for writes */
@@ -124,7 +126,6 @@ struct postgres_writer {
     /* What postgres_writer_read_rows has found in them. */
     bool only_writes;
     bool has_flags;
-    bool may_be_unchanged_toast; /* some null, in a column that the log hasn't warned of */
     bool has_updates;  /* rows_is_update of some row, and WARN_UPDATE_WITHOUT_ROW is due */
     bool needs_trying; /* STATEMENT_READ may not show that a row is refused */
 
@@ -183,7 +184,8 @@ void postgres_writer_add_to_arrays(struct postgres_writer *writer, struct bytes 
 void postgres_writer_add_to_copy(struct postgres_writer *writer, struct bytes line,
                                  struct buffer *text);
 
-/* Sends the statement with the arrays (postgres_send), which are empty afterwards. */
+/* Sends the statement with the arrays (postgres_send). They are empty afterwards, except after
+ * STATEMENT_ERASES. */
 MUST_CHECK bool postgres_writer_send(struct postgres_writer *writer, enum statement statement,
                                      struct err *err);
 
@@ -199,16 +201,7 @@ MUST_CHECK bool postgres_partitions_choose_upserts(struct postgres_writer *write
 char postgres_resets_flag_of_sql(const struct postgres_writer *writer, const struct column_map *map,
                                  struct bytes *value);
 
-/* Logs once that a NULL from SQL becomes the column's default. */
-void postgres_resets_warn_of_default(const struct table_def *def, struct column *column);
-
-/* Adds the rows that may erase an old value to the arrays, for STATEMENT_OLD_VALUES. False: there
- * are none. It looks at the rows of a range, and the first range begins at 0. */
-bool postgres_resets_collect(struct postgres_writer *writer, size_t from, size_t until);
-
-/* Logs a warning for each column that the answer of that statement shows to lose a value. A
- * NULL is the answer of a write instead: an update has found no row. So is a negative number.
- * The answer of STATEMENT_SPARED gets its warning here, too. */
+/* Logs the warning for the answer of a write, or of STATEMENT_SPARED. */
 void postgres_resets_warn(const struct postgres *postgres, const struct postgres_rows *table);
 
 /* After rounds_plan. True: the row is an update, so the table should have its key. If the row
@@ -218,7 +211,7 @@ bool postgres_resets_expects_row(const struct postgres_writer *writer,
 
 /* ---- postgres_statement.c ---- */
 
-/* The caller frees each text. Only those from STATEMENT_OLD_VALUES on return rows. But a write or a
+/* The caller frees each text. Only those from STATEMENT_SPARED on return rows. But a write or a
  * merge returns one NULL if it has added a row with FLAG_UPDATE. For a new row with
  * FLAG_PLACEHOLDER, a merge returns that flag's position, negated. */
 char *statement_text(const struct postgres_writer *writer, enum statement statement);

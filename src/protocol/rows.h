@@ -25,18 +25,18 @@
  * These flags replace a value:
  *
  *     \D   the column gets its default
- *     \M   the same, because its field is missing
+ *     \M   the same; only earlier releases have staged it
  *     \K   the column keeps its value; in a new row it gets its default
  *     \U   the column keeps its value; a new row is refused
  *     \O   the column keeps its value; a new row is left out
- *     \Q   null, which may stand for a large value
+ *     \Q   null, which may stand for a large value: the row is refused if it erases one
  *
  * With output.table the last column is oncesink_deletes. Its last letter says what the row does:
  * 0 writes, 1 deletes, t deletes all rows, m gives the row another key, and r deletes another row
  * first. A line with the other values comes before m and r. u0 is a write that should find its row.
  *
  * A section without \R comes from SQL, or from an older ledger. There the primary key identifies a
- * row, and beside oncesink_deletes a null means the default. */
+ * row, and beside oncesink_deletes a null means the default: from SQL only in a NOT NULL column. */
 #ifndef ROWS_H
 #define ROWS_H
 
@@ -94,7 +94,7 @@ struct rows_table {
     char **columns; /* as they are */
     size_t column_count;
     /* A rows_role for each column but the last. NULL: the section has no \R. Then the primary
-     * key identifies a row, and beside ROWS_DELETES a null is the default. */
+     * key identifies a row. */
     char *roles;
     enum rows_conflict conflict;
     uint64_t mapping_id;   /* of the mapping that has made the rows (stored_mapping.h) */

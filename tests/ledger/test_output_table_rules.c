@@ -236,35 +236,28 @@ static void a_retried_record_leaves_a_newer_row_alone(void **state)
 
 #define NEWS "(id INT PRIMARY KEY, news DEFAULT 'yes', note)"
 
-static void a_null_becomes_the_default_with_one_warning_for_each_column(void **state)
+static void a_null_stays_null(void **state)
 {
     (void)state;
-    PLAY("(id INT PRIMARY KEY, a DEFAULT 1, b DEFAULT 2, c)",
-         .records = {"1 {'a':null,'b':null,'c':null}", "2 {'a':null,'b':null,'c':null}"},
-         .rows = "1|1|2|NULL; 2|1|2|NULL",
-         .warnings = {"default of the column a. With output.table.upsert = merge",
-                      "default of the column b"});
+    PLAY(NEWS, .records = {"1 {'news':null}", "2 " INSERT("{'news':null,'note':'x'}")},
+         .rows = "1|NULL|NULL; 2|NULL|'x'");
 }
 
-static void a_row_that_loses_a_value_is_warned_of_once(void **state)
+static void without_a_schema_a_missing_field_clears_all_but_what_the_database_fills(void **state)
 {
     (void)state;
-    PLAY(NEWS,
-         .records = {"1 {'news':'no','note':'x'}", "2 {'news':'no','note':'x'}", "1 {'news':'no'}",
-                     "2 {'news':'no'}"},
-         .rows = "1|'no'|NULL; 2|'no'|NULL", .warnings = {"no field for the column note"});
-    PLAY(NEWS, .records = {"1 {'news':'no'}", "1 {'news':'no'}", "2 {'note':'x'}"},
-         .rows = "1|'no'|NULL; 2|'yes'|'x'");
+    PLAY("(id INT PRIMARY KEY, news DEFAULT 'yes', note, n DEFAULT -1, own DEFAULT (abs(-7)))",
+         .records = {"1 {'news':'no','note':'x','n':1,'own':1}", "1 {}", "2 {}"},
+         .rows = "1|'yes'|NULL|-1|1; 2|'yes'|NULL|-1|7");
 }
 
-static void in_a_change_event_null_is_null(void **state)
+static void a_column_that_the_schema_lacks_is_left_alone(void **state)
 {
     (void)state;
-    PLAY(NEWS,
-         .records = {"1 " INSERT("{'news':null,'note':'x'}"),
-                     "2 " INSERT("{'news':'no','note':'x'}"), "2 " UPDATE("null", "{}")},
-         .rows = "1|NULL|'x'; 2|'yes'|NULL",
-         .warnings = {"no field for the column news", "no field for the column note"});
+    PLAY("(id INT PRIMARY KEY, day, own DEFAULT 7)",
+         .records = {"1 {'day':'x','own':1}", "1 " TYPED(DAY_FIELD("day"), "{}"),
+                     "2 " TYPED(DAY_FIELD("day"), "{'day':1}")},
+         .rows = "1|NULL|1; 2|'1970-01-02'|7");
 }
 
 static void merge_leaves_missing_columns_alone(void **state)
@@ -286,12 +279,12 @@ static void a_new_row_needs_its_fields_with_merge_too(void **state)
          .is_one_by_one = true, .refused = "NOT NULL constraint failed: t.shop");
 }
 
-static void a_null_for_a_needed_column_always_becomes_its_default(void **state)
+static void a_needed_column_replaces_only_a_plain_null(void **state)
 {
     (void)state;
-    PLAY("(id INT PRIMARY KEY, a NOT NULL DEFAULT 1)", .settings.upsert = TABLE_UPSERT_MERGE,
-         .records = {"1 {'a':null}", "2 " INSERT("{'a':null}")}, .rows = "1|1; 2|1",
-         .warnings = {"default of the column a. It is NOT NULL"});
+    PLAY("(id INT PRIMARY KEY, a NOT NULL DEFAULT 1)",
+         .records = {"1 {'a':null}", "2 " INSERT("{'a':null}")}, .rows = "1|1",
+         .refused = "a: null in the source, and the column is NOT NULL");
 }
 
 /* ---- change events ---- */
@@ -397,12 +390,12 @@ int main(void)
         cmocka_unit_test(a_version_is_compared_as_its_column_has_it),
         cmocka_unit_test(versions_that_sort_as_text_are_warned_of),
         cmocka_unit_test(a_retried_record_leaves_a_newer_row_alone),
-        cmocka_unit_test(a_null_becomes_the_default_with_one_warning_for_each_column),
-        cmocka_unit_test(a_row_that_loses_a_value_is_warned_of_once),
-        cmocka_unit_test(in_a_change_event_null_is_null),
+        cmocka_unit_test(a_null_stays_null),
+        cmocka_unit_test(without_a_schema_a_missing_field_clears_all_but_what_the_database_fills),
+        cmocka_unit_test(a_column_that_the_schema_lacks_is_left_alone),
         cmocka_unit_test(merge_leaves_missing_columns_alone),
         cmocka_unit_test(a_new_row_needs_its_fields_with_merge_too),
-        cmocka_unit_test(a_null_for_a_needed_column_always_becomes_its_default),
+        cmocka_unit_test(a_needed_column_replaces_only_a_plain_null),
         cmocka_unit_test(a_large_value_that_was_left_out_is_kept),
         cmocka_unit_test(a_row_whose_key_changes_keeps_its_large_values),
         cmocka_unit_test(with_several_partitions_it_does_so_if_both_events_are_in_one_batch),

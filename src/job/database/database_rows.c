@@ -67,6 +67,7 @@ static bool batch_tables_init(struct batch_tables *tables, struct database *data
                 (struct postgres_rows){.rows = table,
                                        .is_small = table->count * COPIES_MAX < count,
                                        .has_other_mapping = is_other,
+                                       .is_of_sql = targets == NULL,
                                        .left_out = tables->left_out + first,
                                        .rows_max = (size_t)database->limit.rows,
                                        .refused = database_refused_add,

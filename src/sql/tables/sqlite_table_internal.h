@@ -26,7 +26,6 @@ struct sqlite_table {
     bool is_one_partition;
 
     sqlite3_stmt *statements[TABLE_STATEMENTS];
-    unsigned lookups; /* of old rows in this run, for row_warn_of_reset */
 };
 
 /* The rows that wait in a run. Zero if it doesn't sort. */

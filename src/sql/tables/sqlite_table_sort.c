@@ -18,7 +18,6 @@ struct row_head {
 struct cell_head {
     uint16_t size;
     uint8_t kind;
-    bool may_be_unchanged_toast;
 };
 
 /* ---- which rows can wait ---- */
@@ -79,7 +78,7 @@ static bool cell_has_one_spelling(const struct cell *cell, const struct column *
                                         cell->text.at[strspn(cell->text.at, OF_NUMBERS)] != '\0'));
 }
 
-/* The memory that the row takes while it waits; 0 = it can't wait. A row that lacks values can't,
+/* The memory that the row takes while it waits; 0 = it can't wait. A row that may lack values can't,
  * since its write may refuse it. */
 static size_t row_waiting_size(const struct row *row, const struct table_def *def)
 {
@@ -93,7 +92,7 @@ static size_t row_waiting_size(const struct row *row, const struct table_def *de
         const struct cell *cell = &row->cells[i];
         size_t text_size = cell_has_value(cell) ? (size_t)cell->text.size : 0;
 
-        if (text_size > UINT16_MAX ||
+        if (text_size > UINT16_MAX || cell->may_be_unchanged_toast ||
             (table_key_has(row->key, i) && !cell_has_one_spelling(cell, &def->columns[i]))) {
             return 0;
         }
@@ -107,8 +106,7 @@ static size_t row_waiting_size(const struct row *row, const struct table_def *de
 static void cell_pack(const struct cell *cell, struct buffer *rows)
 {
     const struct cell_head head = {.size = cell_has_value(cell) ? (uint16_t)cell->text.size : 0,
-                                   .kind = (uint8_t)cell->kind,
-                                   .may_be_unchanged_toast = cell->may_be_unchanged_toast};
+                                   .kind = (uint8_t)cell->kind};
 
     buffer_put(rows, &head, sizeof(head));
     buffer_put(rows, cell->text.at, head.size);
@@ -122,9 +120,7 @@ static struct cell cell_unpack(const char **at)
 
     memcpy(&head, *at, sizeof(head));
     *at = text + head.size + 1;
-    return (struct cell){.kind = head.kind,
-                         .may_be_unchanged_toast = head.may_be_unchanged_toast,
-                         .text = {.at = text, .size = head.size}};
+    return (struct cell){.kind = head.kind, .text = {.at = text, .size = head.size}};
 }
 
 static struct row_head head_unpack(const char **at)

@@ -15,8 +15,6 @@
 
 #include <search.h>
 
-enum { LOOKUPS_MAX = 100 }; /* in a run */
-
 struct sqlite_writer {
     struct user_sql *sql;
     const struct table_settings *settings;
@@ -71,7 +69,7 @@ static struct sqlite_writer writer_begin(struct sqlite_tables *tables, const str
 /* The lists that the statements are built from. Each column adds to those that concern it. */
 struct lists {
     struct buffer names, values, keys, same_key, new_key, has_new_key;
-    struct buffer excluded, updates, equal, parts, deleted, filled, copied;
+    struct buffer excluded, updates, equal, parts, deleted, sizes, copied;
 };
 
 static void lists_add_value(struct lists *lists, const struct column *column, size_t at,
@@ -102,8 +100,7 @@ static void lists_init(struct lists *lists, const struct sqlite_writer *writer, 
         const struct column *column = &def->columns[i];
         const char *name = column->sql_name;
 
-        strbuf_list(&lists->filled, ", ", "ifnull(1 + (length(CAST(%s AS BLOB)) >= %d), 0)", name,
-                    ROW_LARGE_BYTES);
+        strbuf_list(&lists->sizes, ", ", "length(CAST(%s AS BLOB))", name);
         if (column->generation == GENERATED_STORED) {
             continue;
         }
@@ -141,7 +138,7 @@ static void lists_deinit(struct lists *lists)
     struct buffer *all[] = {
         &lists->names,       &lists->values,   &lists->keys,    &lists->same_key, &lists->new_key,
         &lists->has_new_key, &lists->excluded, &lists->updates, &lists->equal,    &lists->parts,
-        &lists->deleted,     &lists->filled,   &lists->copied};
+        &lists->deleted,     &lists->sizes,    &lists->copied};
 
     for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
         buffer_deinit(all[i]);
@@ -257,8 +254,9 @@ static char *statement_text(const struct sqlite_writer *writer, enum table_state
         statement_add_guard(&text, &lists, version_guard_for_write(&guard, "s"));
         break;
     case TABLE_EXISTS:
-        strbuf_add(&text, "SELECT %s FROM %s WHERE %s", lists.filled.at, def->name,
-                   lists.same_key.at);
+        strbuf_add(&text, "SELECT %s, true", lists.sizes.at);
+        statement_add_guard(&text, &lists, version_guard_for_write(&guard, "s"));
+        strbuf_add(&text, " FROM %s AS t WHERE %s", def->name, lists.same_key.at);
         break;
     case TABLE_MOVE:
         statement_move(&text, def, &lists, &guard);
@@ -352,9 +350,11 @@ static void bind_cell(sqlite3_stmt *statement, int at, const struct table_def *d
 static void writer_bind(const struct sqlite_writer *writer, sqlite3_stmt *statement,
                         const struct cell *cells, const struct cell *others)
 {
-    static const char LETTERS[] = {
-        [CELL_ABSENT] = 'k',  [CELL_NULL] = 'v', [CELL_DEFAULT] = 'd',
-        [CELL_MISSING] = 'd', [CELL_KEPT] = 'k', [CELL_UNAVAILABLE] = 'k'};
+    static const char LETTERS[] = {[CELL_ABSENT] = 'k',
+                                   [CELL_NULL] = 'v',
+                                   [CELL_DEFAULT] = 'd',
+                                   [CELL_KEPT] = 'k',
+                                   [CELL_UNAVAILABLE] = 'k'};
     const struct table_def *def = writer->def;
     int count = (int)def->count;
     int used = sqlite3_bind_parameter_count(statement);
@@ -445,27 +445,39 @@ static bool writer_run(const struct sqlite_writer *writer, enum table_statement 
     return true;
 }
 
-/* Looks up the row with the cells' key. Warns if a missing field or a null for unchanged TOAST
- * would overwrite one of its values: TABLE_EXISTS has 0 for NULL, 2 for a large value, and else
- * 1. */
-static bool writer_find_row(const struct sqlite_writer *writer, const struct cell *cells,
-                            bool *is_there_out, struct err *err)
+/* `sizes`: TABLE_EXISTS, at a row. */
+static bool value_has_toast_size(sqlite3_stmt *sizes, int column, int count)
 {
+    const int64_t size = sqlite3_column_int64(sizes, column);
+    int64_t width = 0;
+
+    for (int i = 0; size >= ROW_LARGE_BYTES && i < count; i++) {
+        const int64_t other = sqlite3_column_int64(sizes, i);
+
+        width += other < size ? other : size;
+    }
+    return width >= ROW_TOASTED_BYTES;
+}
+
+/* Looks up the old row, and refuses `row` if a null for unchanged TOAST would erase a value.
+ * TABLE_EXISTS has each value's size, and then whether the version guard lets `row` pass. */
+static bool writer_find_row(const struct sqlite_writer *writer, struct row *row, bool *is_there_out,
+                            struct err *err)
+{
+    const int count = (int)writer->def->count;
     sqlite3_stmt *statement = writer_statement(writer, TABLE_EXISTS, err);
     int code;
 
     if (statement == NULL) {
         return false;
     }
-    writer_bind(writer, statement, cells, NULL);
+    writer_bind(writer, statement, row->cells, NULL);
     code = sqlite3_step(statement);
     *is_there_out = code == SQLITE_ROW;
-    for (size_t i = 0; code == SQLITE_ROW && i < writer->def->count; i++) {
-        if (cells[i].kind == CELL_MISSING && sqlite3_column_int(statement, (int)i) != 0) {
-            row_warn_of_reset(writer->def, &writer->def->columns[i]);
-        }
-        if (cells[i].may_be_unchanged_toast && sqlite3_column_int(statement, (int)i) == 2) {
-            row_warn_of_null(writer->def, &writer->def->columns[i]);
+    for (int i = 0; code == SQLITE_ROW && i < count; i++) {
+        if (row->cells[i].may_be_unchanged_toast && sqlite3_column_int(statement, count) != 0 &&
+            value_has_toast_size(statement, i, count)) {
+            row_refuse_erasing(row, writer->def->columns[i].name);
         }
     }
     if (code != SQLITE_ROW && code != SQLITE_DONE) {
@@ -478,8 +490,7 @@ static bool writer_find_row(const struct sqlite_writer *writer, const struct cel
 static bool row_may_have_unchanged_toast(const struct row *row, const struct table_def *def)
 {
     for (size_t i = 0; row->key != NULL && i < def->count; i++) {
-        if (row->cells[i].may_be_unchanged_toast &&
-            warning_is_due(WARN_ERASED_VALUE, def->columns[i].subject)) {
+        if (row->cells[i].may_be_unchanged_toast) {
             return true;
         }
     }
@@ -493,7 +504,6 @@ static bool writer_write(const struct sqlite_writer *writer, struct row *row, st
     const struct table_def *def = writer->def;
     const struct column *unavailable = NULL;
     bool is_partial = false;
-    bool may_lose = false;
     bool is_there = false;
     bool expects_row =
         row->may_have_new_key && warning_is_due(WARN_UPDATE_WITHOUT_ROW, def->subject);
@@ -504,15 +514,14 @@ static bool writer_write(const struct sqlite_writer *writer, struct row *row, st
 
         is_partial |= kind == CELL_KEPT || kind == CELL_UNAVAILABLE ||
                       (kind == CELL_ABSENT && def->columns[i].generation != GENERATED_STORED);
-        may_lose |=
-            kind == CELL_MISSING && warning_is_due(WARN_MISSING_FIELD, def->columns[i].subject);
         unavailable = kind == CELL_UNAVAILABLE ? &def->columns[i] : unavailable;
     }
-    /* A lookup for missing fields is done for the first LOOKUPS_MAX such rows of a run. */
-    needs_lookup = is_partial || expects_row || row_may_have_unchanged_toast(row, def) ||
-                   (may_lose && writer->table->lookups++ < LOOKUPS_MAX);
-    if (needs_lookup && !writer_find_row(writer, row->cells, &is_there, err)) {
+    needs_lookup = is_partial || expects_row || row_may_have_unchanged_toast(row, def);
+    if (needs_lookup && !writer_find_row(writer, row, &is_there, err)) {
         return false;
+    }
+    if (row->fault[0] != '\0') {
+        return true;
     }
     if (unavailable != NULL && !is_there) {
         if (!row->delete_follows) {
@@ -546,9 +555,6 @@ bool sqlite_tables_begin_run(struct sqlite_tables *tables, struct batch_run *run
 {
     bool ok = sqlite_sort_begin(tables, run, err);
 
-    for (size_t i = 0; i < tables->count; i++) {
-        tables->items[i].lookups = 0;
-    }
     user_sql_enter_run(tables->sql, run);
     return ok;
 }
@@ -575,8 +581,8 @@ bool sqlite_table_write(struct sqlite_tables *tables, const struct target *targe
         return writer_write(&writer, row, err);
     case ROW_DELETE:
         return (!row_may_have_unchanged_toast(row, target->def) ||
-                writer_find_row(&writer, row->cells, &(bool){false}, err)) &&
-               writer_delete(&writer, row, row->cells, err);
+                writer_find_row(&writer, row, &(bool){false}, err)) &&
+               (row->fault[0] != '\0' || writer_delete(&writer, row, row->cells, err));
     case ROW_TRUNCATE:
         return writer_run(&writer, TABLE_TRUNCATE, row->cells, NULL, err) &&
                sqlite_table_warn_of_spared(tables, target->def, row, err);

@@ -73,6 +73,9 @@ static bool planning_may_leave_out(const struct planning *planning, const struct
     if (planning->order == ORDER_SINGLE || earlier->is_needed) {
         return false;
     }
+    if (later->toast_nulls != 0 && later->toast_nulls != earlier->toast_nulls) {
+        return false;
+    }
     if (planning->order == ORDER_KEPT) {
         return planning_is_unnoticed(planning, earlier, later) &&
                round_row_overwrites(later, earlier);

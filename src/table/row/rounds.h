@@ -33,6 +33,9 @@ struct round_row {
     /* For a write: a hash of the columns that it leaves unchanged; 0 = none. Such a write needs
      * has_own_round, unless its key is exact. */
     uint64_t kept;
+    /* A hash of the columns whose null is refused over a large value; 0 = none. The table must have
+     * the earlier row's values by then. */
+    uint64_t toast_nulls;
     /* For a write: a hash of its values in the columns of all unique indexes. 0 = these aren't
      * known, or other rows may depend on more than these. */
     uint64_t unique;

@@ -39,6 +39,10 @@ struct row_source {
 enum {
     ROW_FAULT_SIZE = 1024,
     ROW_LARGE_BYTES = 100, /* PostgreSQL hardly ever stores a smaller value apart (TOAST) */
+    /* PostgreSQL stores a row's largest values apart, until 2,000 bytes are left. So a large value
+     * is of *TOAST size* if its row is that wide with no value counting for more than this one. The
+     * limit is half of that, as the copy's sizes differ from the source's. */
+    ROW_TOASTED_BYTES = 1000,
 };
 
 /* The reasons for refusing a row: it has a CELL_UNAVAILABLE but no old row; it has no key, and no
@@ -118,12 +122,10 @@ bool row_refuse_table(struct row *row, const char *format, ...)
 /* True, and fills `fault`, if the "key" or "value" begins with a schema registry's id. */
 bool row_refuse_schema_id(struct row *row, const struct change_part *part, const char *name);
 
-/* Warns, once for each column, that a CELL_MISSING has overwritten a value. */
 void row_warn_of_reset(const struct table_def *def, struct column *column);
 
-/* Warns, once for each column, that a null for unchanged TOAST has overwritten ROW_LARGE_BYTES or
- * more. */
-void row_warn_of_null(const struct table_def *def, struct column *column);
+/* Refuses a null that may_be_unchanged_toast, since it would erase a value of TOAST size. */
+void row_refuse_erasing(struct row *row, const char *column);
 
 /* Warns, once for the table, that a row which `may_have_new_key` has found no old row. */
 void row_warn_of_no_row(struct table_def *def);

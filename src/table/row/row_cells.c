@@ -1,6 +1,7 @@
 /* Fills a row's cells from a change's fields, and from the record itself. */
 #include "table/row/row_builder.h"
 
+#include "base/count.h"
 #include "base/log.h"
 #include "table/value/cell_fit.h"
 #include "table/def/table_form.h"
@@ -20,12 +21,32 @@ static void row_forget_fields(struct row *row, const struct table_def *def, size
     }
 }
 
+static bool part_has_members(const struct change_part *part)
+{
+    return part->type != NULL && part->type->kind == FIELD_STRUCT && part->type->count > 0;
+}
+
+/* A field that the schema has and the record omits gets its type, for row_builder_missing. */
+static void row_match_omitted(struct row *row, const struct table_def *def,
+                              const struct field_type *type)
+{
+    for (size_t i = 0; i < type->count; i++) {
+        const char *name = type->members[i].name;
+        const struct column *column = table_def_field_column(def, name, strlen(name), i);
+
+        if (column != NULL && row->fields[column - def->columns].json == NULL) {
+            row->fields[column - def->columns].type = &type->members[i];
+        }
+    }
+}
+
 void row_builder_match(struct row_builder *builder, const struct change_part *part)
 {
     struct row *row = builder->row;
     const struct field_type *type = part->type;
     yyjson_obj_iter names = yyjson_obj_iter_with(part->json);
     size_t near = 0;
+    bool has_all = type != NULL && names.max == type->count;
 
     row_forget_fields(row, builder->def, names.max);
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
@@ -43,6 +64,7 @@ void row_builder_match(struct row_builder *builder, const struct change_part *pa
         }
         if (member == NULL || member->name == NULL || strcmp(member->name, text) != 0) {
             member = field_type_member(type, text);
+            has_all = false;
         }
         near = (size_t)(column - builder->def->columns);
         if (row->fields[near].json == NULL) { /* of two with one name, the first counts */
@@ -69,6 +91,8 @@ void row_builder_match(struct row_builder *builder, const struct change_part *pa
     }
     if (builder->def->is_jdbc) {
         jdbc_follow_schema(row, builder->def, builder->change, part);
+    } else if (!has_all && part_has_members(part)) {
+        row_match_omitted(row, builder->def, type);
     }
 }
 
@@ -242,58 +266,74 @@ bool row_builder_leaves_out(const struct row_builder *builder, size_t index)
     return !is_copy && (!builder->change->is_debezium || (builder->def->form & FORM_OWN_IDENTITY));
 }
 
-/* The source has dropped the column's NOT NULL, and output.alter.columns follows it at a null. If
- * the field was never seen as required, the column may replace nulls on purpose. */
-static bool row_builder_drops_not_null(const struct row_builder *builder,
-                                       const struct column *column)
+/* The cell for a field that is null. A NOT NULL column gives a plain record its default. But a
+ * change event's null is the source's value. output.alter.columns drops the NOT NULL for it. */
+static bool row_builder_fill_null(struct row_builder *builder, struct cell *cell,
+                                  const struct column *column, const struct field_type *type)
 {
-    const struct source_field *field;
+    const struct change *change = builder->change;
+    const struct table_def *def = builder->def;
+    char *why;
 
-    if (!builder->source->may_alter) {
-        return false;
+    cell->kind = CELL_NULL;
+    cell->may_be_unchanged_toast = builder->source->settings->upsert != TABLE_UPSERT_IGNORE &&
+                                   row_builder_null_may_be_toast(builder, column, type);
+    if (!column->is_required || column->default_expr == NULL) {
+        return true;
     }
-    field = row_source_field(builder->source->table, builder->def, column);
-    return field != NULL && field->has_become_optional;
+    if (!change->is_debezium || !change_writes_row(change)) {
+        cell->kind = CELL_DEFAULT;
+        return true;
+    }
+    if (def->dialect->is_ledger) {
+        return row_builder_refuse(builder, column->name,
+                                  "null in the source, and the column is NOT NULL. Remove NOT NULL "
+                                  "from the table's CREATE TABLE");
+    }
+    if (builder->source->may_alter && change->row.type != NULL) {
+        return true;
+    }
+    why = mem_print("null in the source, and the column is NOT NULL. Run: ALTER TABLE %s ALTER %s "
+                    "DROP NOT NULL",
+                    def->root_name, column->sql_name);
+    row_refuse(builder->row, column->name, why);
+    free(why);
+    return false;
 }
 
-/* The cell for a field that is null. The column's default replaces the null, unless the record
- * explicitly asks for NULL and the column allows it. */
-static enum cell_kind row_builder_null(const struct row_builder *builder, struct column *column)
+/* False for a default such as now() or nextval(…). Its first word decides. */
+static bool default_is_constant(const char *sql)
 {
-    bool is_explicit = builder->change->is_debezium || builder->def->is_jdbc ||
-                       builder->source->settings->upsert == TABLE_UPSERT_MERGE;
+    static const char *const WORDS[] = {"true", "false", "null", "array[", "x'"};
 
-    if (column->default_expr == NULL || (is_explicit && !column->is_required)) {
-        return CELL_NULL;
-    }
-    if (builder->change->is_debezium && !builder->def->dialect->is_ledger) {
-        if (row_builder_drops_not_null(builder, column)) {
-            return CELL_NULL;
+    sql += strspn(sql, "( ");
+    for (size_t i = 0; i < COUNT(WORDS); i++) {
+        if (strncasecmp(sql, WORDS[i], strlen(WORDS[i])) == 0) {
+            return true;
         }
-        warning_say(WARN_REFUSED_NULL, column->subject,
-                    "%s: a null became the default of the column %s. It is NOT NULL. To "
-                    "keep nulls from now on, run: ALTER TABLE %s ALTER %s DROP NOT NULL",
-                    builder->def->name, column->name, builder->def->root_name, column->sql_name);
-    } else {
-        warning_say(WARN_NULL_AS_DEFAULT, column->subject,
-                    "%s: a null became the default of the column %s. %s", builder->def->name,
-                    column->name,
-                    column->is_required ? "It is NOT NULL"
-                                        : "With output.table.upsert = merge it would be NULL");
     }
-    return CELL_DEFAULT;
+    return strchr("'+-.0123456789", sql[0]) != NULL;
 }
 
-/* The cell for a column whose field is missing. */
-static enum cell_kind row_builder_missing(const struct row_builder *builder)
+/* The cell for a column whose field is missing. A producer may omit nulls, so the old value goes.
+ * But the table's own columns stay: those that the schema lacks, or without a schema those that the
+ * database fills. */
+static enum cell_kind row_builder_missing(const struct row_builder *builder,
+                                          const struct column *column, struct field field)
 {
-    if (builder->finding != FIND_BY_KEY && builder->finding != FIND_BY_VALUE) {
+    const enum table_upsert_setting upsert = builder->source->settings->upsert;
+    bool is_own;
+
+    if ((builder->finding != FIND_BY_KEY && builder->finding != FIND_BY_VALUE) ||
+        upsert == TABLE_UPSERT_IGNORE) {
         return CELL_DEFAULT;
     }
-    if (builder->source->settings->upsert == TABLE_UPSERT_MERGE) {
-        return CELL_KEPT;
+    if (part_has_members(&builder->change->row)) {
+        is_own = field.type == NULL;
+    } else {
+        is_own = column->default_expr != NULL && !default_is_constant(column->default_expr);
     }
-    return builder->source->settings->upsert == TABLE_UPSERT_IGNORE ? CELL_DEFAULT : CELL_MISSING;
+    return is_own || upsert == TABLE_UPSERT_MERGE ? CELL_KEPT : CELL_DEFAULT;
 }
 
 static bool row_builder_is_version(const struct row_builder *builder, const struct column *column)
@@ -322,19 +362,11 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
         }
     }
     if (field.json == NULL) {
-        cell->kind = row_builder_missing(builder);
+        cell->kind = row_builder_missing(builder, column, field);
     } else if (yyjson_is_null(field.json)) {
-        cell->kind = row_builder_null(builder, column);
-        /* The sinks' result depends on a setting that may be the worker's, so it isn't known. */
-        if (builder->def->is_jdbc && cell->kind == CELL_NULL && field.type != NULL &&
-            field.type->has_default) {
-            warning_say(WARN_KEPT_NULL, column->subject,
-                        "%s: a null stays NULL in the column %s, though its field has a default. A "
-                        "JDBC sink writes that default, unless replace.null.with.default is false",
-                        builder->def->name, column->name);
+        if (!row_builder_fill_null(builder, cell, column, field.type)) {
+            return false;
         }
-        cell->may_be_unchanged_toast = builder->source->settings->upsert != TABLE_UPSERT_IGNORE &&
-                                       row_builder_null_may_be_toast(builder, column, field.type);
     } else {
         fault = cell_fill(cell, &builder->rules, column, false, field);
     }

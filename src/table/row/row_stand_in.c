@@ -42,14 +42,14 @@ bool row_builder_null_may_be_toast(const struct row_builder *builder, const stru
            change_old_key(change->record).size >= 0;
 }
 
-/* For the delete of a change of a key. Its insert may find no old row to compare with: the row
- * isn't moved, or PostgreSQL's rows are looked up before the batch is written. */
+/* For the delete of a change of a key. Unless the row moves, its insert finds no old row to compare
+ * with. */
 void row_builder_mark_toast_in_before(struct row_builder *builder)
 {
     const struct table_def *def = builder->def;
-    bool is_from_postgres = change_is_from_postgres(builder->change);
+    bool may_lose = builder->row->op == ROW_DELETE && change_is_from_postgres(builder->change);
 
-    for (size_t i = 0; is_from_postgres && i < def->count; i++) {
+    for (size_t i = 0; may_lose && i < def->count; i++) {
         struct field old = row_part_field(def, &builder->change->before, &def->columns[i]);
 
         builder->row->cells[i].may_be_unchanged_toast =
@@ -58,16 +58,16 @@ void row_builder_mark_toast_in_before(struct row_builder *builder)
     }
 }
 
-void row_warn_of_null(const struct table_def *def, struct column *column)
+void row_refuse_erasing(struct row *row, const char *column)
 {
-    if (warning_is_due(WARN_ERASED_VALUE, column->subject)) {
-        warning_say(WARN_ERASED_VALUE, column->subject,
-                    "%s: an update's null erases a large value in the column %s. The source may "
-                    "still have that value: for such types Debezium also sends null if an update "
-                    "didn't touch it. Set REPLICA IDENTITY FULL in the source. Then "
-                    "a new snapshot brings lost values back, or: %s",
-                    def->name, column->name, advice_command("repair").text);
-    }
+    char *why = mem_print(
+        "a null would erase a large value. Debezium also sends null for such a value if it is "
+        "unchanged. If the source has NULL now, set the copy's value to NULL. Otherwise set "
+        "REPLICA IDENTITY FULL in the source, skip this event, and run: %s",
+        advice_command("repair").text);
+
+    row_refuse(row, column, why);
+    free(why);
 }
 
 /* ---- a key that is wider than the source's ---- */

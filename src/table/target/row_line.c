@@ -82,7 +82,6 @@ static void line_put_cells(struct rows_table *table, const struct table_def *def
                            const struct cell *cells, const char *roles, bool delete_follows)
 {
     static const enum rows_flag FLAGS[] = {[CELL_DEFAULT] = ROWS_DEFAULT,
-                                           [CELL_MISSING] = ROWS_MISSING,
                                            [CELL_KEPT] = ROWS_KEPT,
                                            [CELL_UNAVAILABLE] = ROWS_UNAVAILABLE};
 

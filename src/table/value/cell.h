@@ -17,7 +17,6 @@ enum cell_kind {
     CELL_ABSENT, /* the column isn't written at all: the database fills it */
     CELL_NULL,
     CELL_DEFAULT,     /* the column's default, else NULL */
-    CELL_MISSING,     /* as CELL_DEFAULT, with a warning if it replaces a value */
     CELL_KEPT,        /* the row keeps what it has; a new row gets the default */
     CELL_UNAVAILABLE, /* as CELL_KEPT, but the row must exist */
     CELL_TEXT,

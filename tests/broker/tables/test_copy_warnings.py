@@ -45,16 +45,26 @@ def truncate():
 @everywhere
 def test_a_warning_counts_once_though_its_batch_runs_twice(new_job, where):
     """With PostgreSQL, the first one comes when the rows are made, and the second when they are written."""
-    job, table = new_job(), Table(n=INT, v={"type": "array", "items": REAL})
-    assert run(job, table.event(1, 1, list(range(100)))) == []
-    job.feed(table.event(0, 5, None, op="d"), table.event(1, 2, None, op="u"))
+    job, table = new_job(), Table(n=INT)
+    assert run(job, table.event(1, 1)) == []
+    job.feed(table.event(0, 5, op="d"), table.event(2, 2, op="u"))
     steps = ["stage-before-commit", "stage-after-commit"] if where == "ledger" else ["database-before-commit", "database-after-commit"]
     for step in steps:
         assert job.service.run("--until-end", failpoint=f"{step}:kill") == -9
-    assert run(job) == ["zero-key", "erased-value"]
+    assert run(job) == ["zero-key", "update-without-row"]
     job.service.start()
     counted = r'^oncesink_copy_warnings_total\{.*kind="(.*)"\} ([1-9]\d*)$'
-    wait_until(lambda: re.findall(counted, get(job.service, "/metrics")[1], re.M) == [("erased-value", "1"), ("zero-key", "1")])
+    wait_until(lambda: re.findall(counted, get(job.service, "/metrics")[1], re.M) == [("zero-key", "1"), ("update-without-row", "1")])
+
+
+@everywhere
+def test_a_null_never_erases_a_value_of_toast_size(new_job):
+    job, table = new_job(), Table(v={"type": "array", "items": REAL})
+    run(job, table.event(1, list(range(99))), table.event(2, list(range(400))))
+    assert run(job, table.event(1, None, op="u")) == []
+    assert run(job, table.event(2, None, op="u"), code=77) == []
+    assert "v: a null would erase a large value" in job.service.log()
+    assert job.ask("SELECT id FROM t WHERE v IS NOT NULL") == [(2,)]
 
 
 @pytest.mark.parametrize("where", ["alone"])

@@ -179,7 +179,7 @@ def test_a_cascade_spares_the_children_that_came_after_it_and_is_warned_of(new_s
 def test_events_find_their_rows_and_large_values(new_case, database):
     """Each key moves to the one before it, all in one millisecond."""
     case = new_case({"moved": 3, "soft": 3, "days": 1, "lists": 1, "apart": 3, "before": 1}, **{
-        "output.database": database.address, "output.table": "{topic}", "output.table.key": "key"})
+        "output.database": database.address, "output.table": "{topic}", "output.table.key": "key", "on.bad.record": "keep"})
     database.run("""
         CREATE TABLE "@moved" (id int PRIMARY KEY, body text); INSERT INTO "@moved" SELECT i, i FROM generate_series(1, 30) i;
         CREATE TABLE "@soft" (id int PRIMARY KEY, body text, kafka_deleted boolean); INSERT INTO "@soft" SELECT *, false FROM "@moved";
@@ -187,27 +187,29 @@ def test_events_find_their_rows_and_large_values(new_case, database):
         CREATE TABLE first PARTITION OF "@days" FOR VALUES IN (7); CREATE TABLE second PARTITION OF "@days" FOR VALUES IN (8);
         INSERT INTO "@days" VALUES (1, 7, 'one'), (2, 7, 'two');
         CREATE TABLE "@lists" (id int PRIMARY KEY, old real[], new real[], moved real[], small real[]);
-        INSERT INTO "@lists" (id, old, small) VALUES (1, array_fill(1, '{700}'), '{1}');    -- compressed to a few bytes
-        INSERT INTO "@lists" (id, moved) VALUES (3, array_fill(1, '{99}'));
-        CREATE TABLE "@apart" (id int PRIMARY KEY, unmoved real[]); INSERT INTO "@apart" VALUES (3, array_fill(1, '{99}'));
+        INSERT INTO "@lists" (id, old, small) VALUES (1, array_fill(1, '{300}'), '{1}'), (5, NULL, array_fill(1, '{99}'));
+        INSERT INTO "@lists" (id, moved) VALUES (3, array_fill(1, '{300}'));
+        CREATE TABLE "@apart" (id int PRIMARY KEY, unmoved real[]); INSERT INTO "@apart" VALUES (3, array_fill(1, '{300}'));
         CREATE TABLE "@before" (id int PRIMARY KEY, by_index real[], erased real[]);
-        INSERT INTO "@before" VALUES (1, array_fill(1, '{99}'), NULL), (2, NULL, array_fill(1, '{99}'))""".replace("@", f"{case.name}-"))
+        INSERT INTO "@before" VALUES (1, array_fill(1, '{300}'), NULL), (2, NULL, array_fill(1, '{300}'))""".replace("@", f"{case.name}-"))
     for topic in "moved", "soft":
         send(case, topic, [each for key in ORDERS for each in key_change(key, key - 1, 3, body=UNAVAILABLE)])
     send(case, "days", [(1, event("d", {"id": 1, "day": 0})), (2, event("u", after={"id": 2, "day": 8, "body": UNAVAILABLE}))])
     nulls = dict.fromkeys(["old", "new", "moved", "small"])
     goes, *comes = key_change(3, 4, **nulls)
-    send(case, "lists", [(2, event("c", after={**nulls, "new": [1] * 99})), *((key, event("u", after=nulls)) for key in (1, 2)),
+    send(case, "lists", [(2, event("c", after={**nulls, "new": [1] * 300})), *((key, event("u", after=nulls)) for key in (1, 2, 5)),
                          (3, event("d", {"id": 3, **nulls}), goes[2]), *comes])
     send(case, "apart", [(3, event("d", {"id": 3, "unmoved": None}), goes[2])])      # the insert would be in a later batch
     # With REPLICA IDENTITY USING INDEX, `before` has a null for the large value. With FULL, the source has erased it.
     nulls = dict.fromkeys(["by_index", "erased"])
-    send(case, "before", [(1, event("u", nulls, nulls)), (2, event("u", {**nulls, "erased": [1] * 99}, nulls)),
+    send(case, "before", [(1, event("u", nulls, nulls)), (2, event("u", {**nulls, "erased": [1] * 300}, nulls)),
                           (2, event("u", nulls, nulls)), (2, event("u", nulls, nulls))])
     case.until_end()
     moved = [(key - 1, str(key)) for key in ORDERS]
     assert database.rows(f'SELECT * FROM "{case.name}-moved" ORDER BY id') == moved
     assert database.rows(f'SELECT id, body FROM "{case.name}-soft" WHERE NOT kafka_deleted ORDER BY id') == moved
     assert database.rows(f'TABLE "{case.name}-days"') == [(2, 8, "two")]
-    assert sorted(re.findall(r"erases a large value in the column (\w+)", case.service.log())) == [
-        "by_index", "moved", "new", "old", "unmoved"]
+    assert sorted(re.search(r"(\w+): a null would erase a large value", reason)[1]
+                  for reason, in case.rows("SELECT reason FROM set_aside_records")) == ["by_index", "moved", "new", "old", "unmoved"]
+    assert database.rows(f'SELECT id, cardinality(old || new || moved || small) FROM "{case.name}-lists" ORDER BY id') == [
+        (1, 301), (2, 300), (4, 300), (5, None)]

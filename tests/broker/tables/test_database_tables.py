@@ -137,13 +137,16 @@ KEYS = {
                   [(1, 1, True), (2, 5, False), (3, 4, True)], later=[("1", None), ("2", {"a": 5}), ("9", None)]),
 }
 COLUMNS = {
-    "nulls": again("a int DEFAULT 1", {"a": None}, (1,), "a null became the default of the column a"),
-    "needed": again("a int NOT NULL DEFAULT 1", event({"a": None}), (1,), "It is NOT NULL"),
+    "nulls": again("a int DEFAULT 1, b int NOT NULL DEFAULT 2", {"a": None, "b": None}, (None, 2)),
+    "needed": Scene("a int NOT NULL DEFAULT 1", [(None, event({"a": None}))], [], refused=('ALTER "a" DROP NOT NULL',)),
+    "own": Scene("id int PRIMARY KEY, a int, b int DEFAULT abs(7)", [("1", {"a": 1, "b": 1})], [(1, None, 1), (2, None, 7)],
+                 later=[("1", {}), ("2", {})]),
+    "own_at_times": Scene("id int PRIMARY KEY, b int DEFAULT abs(7)", [("1", {"b": 1}), ("1", {}), ("2", {})], [(1, 1), (2, 7)]),
+    "not_in_schema": Scene("id int PRIMARY KEY, a int, b int", [("1", {"a": 1, "b": 1}), ("2", {"b": 2})], [(1, 2, 1), (2, 3, None)],
+                           later=[("1", typed(a=({"type": "int32"}, 2))), ("2", None), ("2", typed(a=({"type": "int32"}, 3)))]),
     "event_null": Scene("id int PRIMARY KEY, a int DEFAULT 1", [("1", event({"a": None})), ("2", event({}))], [(1, None), (2, 1)]),
     "loses": Scene("id int PRIMARY KEY, a int, note text", [("1", {"a": 1, "note": "x"}), ("2", {"a": 1, "note": "x"})],
-                   [(1, 2, None), (2, 2, None)], later=[("1", {"a": 2}), ("2", {"a": 2})],
-                   warnings=("no field for the column note",)),
-    "loses_nothing": Scene("id int PRIMARY KEY, a int, note text", [("1", {"a": 1})], [(1, 2, None)], later=[("1", {"a": 2})]),
+                   [(1, 2, None), (2, 2, None)], later=[("1", {"a": 2}), ("2", {"a": 2})]),
     "capitals": again("a int, shopId int", {"a": 1, "shopId": 2}, (1, None), "fields of these names: shopid"),
     "long_names": Scene(f"{LONG} int PRIMARY KEY, x{LONG} int", [({LONG: 1}, {f"x{LONG}": 2})], [(1, 2)]),
     "same_beginning": Scene(f"{LONG} int", [(None, {f"{LONG}a": 1})], [(1,), (2,), (3,)],
@@ -195,8 +198,7 @@ EVENTS = {
                       later=[REPEATED[0], ("2", logged(40, "u", {"body": LARGE}))], refused=("no old row",)),
     "large": Scene("id int PRIMARY KEY, n int, body text NOT NULL", [("1", event({"n": 1, "body": "long"}))], [(1, 2, "long")],
                    later=[(key, event({"n": 2, "body": LARGE}, "u")) for key in "12"], refused=("no old row",)),
-    "own_column": Scene("id int PRIMARY KEY, n serial", [("1", event({}))], [(1, 2)], later=[("1", event({}, "u"))],
-                        warnings=("no field for the column n",)),
+    "own_column": Scene("id int PRIMARY KEY, n serial", [("1", event({}))], [(1, 1)], later=[("1", event({}, "u"))]),
     "truncated": Scene("id int PRIMARY KEY", [("1", {})], [(3,)], later=[("2", {}), (None, TRUNCATE), ("3", {})]),
     "spread": Scene("id int PRIMARY KEY", [("1", {}), (None, TRUNCATE)], [(1,)], partitions=2, refused=("several partitions",)),
     "flat": Scene("id int PRIMARY KEY", [("1", {"__deleted": "false"}), ("2", {}), ("2", {"__deleted": "true"})], [(1,)]),
@@ -333,10 +335,8 @@ def test_the_values_key_with_a_version(play):
 def test_no_key_and_columns_on_request(play):
     play({
         "log": Scene("id serial PRIMARY KEY, a int", [("7", {"id": 9, "a": 1}), ("7", event({"a": 2}, "u"))], [(1, 1), (2, 2)]),
-        "grows": Scene("a int DEFAULT 1", [(None, {"a": None, "never": None})], [(1, None, None, None), (1, "x", 1.5, None),
-                                                                                 (2, None, None, "1970-01-02")],
-                       later=[(None, {"a": None, "b": "x", LONG: 1.5}), (None, typed(a=({"type": "int32"}, 2), day=(DAY, 1)))],
-                       warnings=("a null became the default",)),
+        "grows": Scene("a int", [(None, {"a": 1, "never": None})], [(1, None, None, None), (1, "x", 1.5, None), (2, None, None, "1970-01-02")],
+                       later=[(None, {"a": 1, "b": "x", LONG: 1.5}), (None, typed(a=({"type": "int32"}, 2), day=(DAY, 1)))]),
         "system": again("a int", {"a": 1, "xmin": 2, "oncesink_deletes": 3}, (1,), "left out: xmin, oncesink_deletes"),
     }, **{"output.table.key": "none", "output.create.columns": "true"})
 

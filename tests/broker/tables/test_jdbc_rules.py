@@ -132,7 +132,6 @@ def test_an_omitted_field_gets_the_schemas_default_and_a_null_warns(new_job, dat
                   [(None, {"schema": schema, "payload": payload}) for payload in ({}, {"word": None})])
     job.until_end()
     assert rows(database) == "(1970-01-02,[1.5],) (1970-01-02,[1.5],a)"
-    assert "a null stays NULL in the column word" in job.service.log()
 
 
 def test_a_history_table_does_not_count_as_ignoring_deletes(new_job, capfd):

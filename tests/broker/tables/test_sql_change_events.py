@@ -45,11 +45,10 @@ def test_a_new_row_gets_the_placeholder_with_one_warning(new_case, database):
     assert case.service.log().count("the column body gets Debezium's placeholder") == 1
 
 
-def test_a_null_that_becomes_a_default_is_warned_of_once_but_not_in_a_delete(new_case, database):
-    database.run("CREATE TABLE t (id int PRIMARY KEY, a int DEFAULT 1, b int DEFAULT 2, c int)")
+def test_a_null_becomes_the_default_only_in_a_needed_column(new_case, database):
+    database.run("CREATE TABLE t (id int PRIMARY KEY, a int DEFAULT 1, b int DEFAULT 2, c int NOT NULL DEFAULT 3)")
     case = job(new_case, database, "INSERT INTO db.t (id, a, b, c, oncesink_deletes) "
                                    "SELECT key, NULL, value, NULL, value IS NULL FROM batch", 1)
     case.feed(("1", "5"), ("2", "6"), ("2", None))
     case.until_end()
-    assert database.rows("SELECT * FROM t") == [(1, 1, 5, None)]
-    assert re.findall(r"NULL became the default of the column (\w+)", case.service.log()) == ["a"]
+    assert database.rows("SELECT * FROM t") == [(1, None, 5, 3)]
