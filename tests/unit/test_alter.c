@@ -157,22 +157,15 @@ static void a_time_gains_the_digits_of_a_value_unless_it_is_a_key(void **state)
                 .key = "{'v':'10:00:00.5'}", .row = "{'v':'10:00:00.5'}");
 }
 
-static void a_column_with_a_default_loses_not_null_only_after_its_field(void **state)
+static void a_column_with_a_default_loses_not_null_for_a_null(void **state)
 {
-    const struct pending_warning *pending;
-
     (void)state;
-    warnings_reset();
     table_with("integer", "");
     def->columns[1].is_required = true;
     def->columns[1].default_expr = "7";
-    assert_asks("", .fields = V("int32", ""), .row = "{'v':null}", .time_ms = 1);
-    assert_int_equal(warnings_pending(&pending), 1);
-    assert_non_null(strstr(pending[0].text, "DROP NOT NULL"));
-    assert_asks("", .fields = V("int32", ",'optional':false"), .row = "{'v':1}", .time_ms = 2);
-    assert_asks("", .fields = V("int32", ""), .row = "{'v':1}", .time_ms = 3);
-    assert_asks("ALTER TABLE t ALTER \"v\" DROP NOT NULL;", .fields = V("int16", ""),
-                .row = "{'v':null}", .time_ms = 4);
+    assert_asks("", .fields = V("int32", ""), .row = "{'v':1}");
+    assert_asks("ALTER TABLE t ALTER \"v\" DROP NOT NULL;", .fields = V("int32", ""),
+                .row = "{'v':null}");
 }
 
 static void an_enum_gets_the_labels_of_a_field_that_is_an_enum(void **state)
@@ -251,8 +244,7 @@ int main(void)
         cmocka_unit_test_teardown(a_conversion_and_a_domain_are_left_to_a_person, teardown),
         cmocka_unit_test_teardown(a_varchar_counts_characters_of_values_with_a_schema, teardown),
         cmocka_unit_test_teardown(a_time_gains_the_digits_of_a_value_unless_it_is_a_key, teardown),
-        cmocka_unit_test_teardown(a_column_with_a_default_loses_not_null_only_after_its_field,
-                                  teardown),
+        cmocka_unit_test_teardown(a_column_with_a_default_loses_not_null_for_a_null, teardown),
         cmocka_unit_test_teardown(an_enum_gets_the_labels_of_a_field_that_is_an_enum, teardown),
         cmocka_unit_test_teardown(with_auto_the_key_must_have_gained_the_field, teardown),
         cmocka_unit_test_teardown(stored_statements_count_only_for_their_definition, teardown),

@@ -65,6 +65,15 @@ static void another_type_is_a_sign_and_a_new_label_is_none(void **state)
     assert_signs(sign, .fields = FIELD("v", "string", ENUM("ab,c,b")), .time_ms = 5);
 }
 
+static void a_widening_and_a_dropped_field_are_no_signs(void **state)
+{
+    (void)state;
+    assert_signs("", .fields = V_INT "," FIELD("a", "bytes", DECIMAL(6, 2)), .time_ms = 1);
+    assert_signs("", .fields = V_BIG "," FIELD("a", "bytes", DECIMAL(9, 4)), .time_ms = 2);
+    assert_int_equal(drift.source.fields[0].old_kind, FIELD_INT32);
+    assert_signs("", .fields = V_BIG, .time_ms = 3);
+}
+
 static void a_key_is_the_same_in_any_order(void **state)
 {
     (void)state;
@@ -85,11 +94,11 @@ static void repeated_events_change_nothing_and_a_later_way_back_does(void **stat
     (void)state;
     for (int turn = 0; turn < 2; turn++) {
         assert_signs("", .fields = V_INT, .time_ms = 5, .source = "'lsn':1", .offset = 2 * turn);
-        assert_signs(turn == 0 ? sign : "", .fields = V_BIG, .time_ms = 5, .source = "'lsn':2",
-                     .offset = 2 * turn + 1);
+        assert_signs(turn == 0 ? sign : "", .fields = FIELD("v", "string", ""), .time_ms = 5,
+                     .source = "'lsn':2", .offset = 2 * turn + 1);
     }
     assert_signs("", .fields = V_INT, .time_ms = 4, .source = "'lsn':9");
-    assert_int_equal(drift.source.fields[0].kind, FIELD_INT64);
+    assert_int_equal(drift.source.fields[0].kind, FIELD_TEXT);
     assert_signs(sign, .fields = V_INT, .time_ms = 6, .source = "'lsn':3");
 }
 
@@ -220,6 +229,7 @@ int main(void)
         cmocka_unit_test_teardown(a_new_field_is_a_sign_if_older_rows_have_a_value_for_it,
                                   teardown),
         cmocka_unit_test_teardown(another_type_is_a_sign_and_a_new_label_is_none, teardown),
+        cmocka_unit_test_teardown(a_widening_and_a_dropped_field_are_no_signs, teardown),
         cmocka_unit_test_teardown(a_key_is_the_same_in_any_order, teardown),
         cmocka_unit_test_teardown(repeated_events_change_nothing_and_a_later_way_back_does,
                                   teardown),

@@ -137,7 +137,6 @@ static void source_field_write(const struct source_field *field, yyjson_mut_doc 
     }
     object_add_flag(doc, object, "joined_key", field->has_joined_key);
     object_add_flag(doc, object, "left_key", field->has_left_key);
-    object_add_flag(doc, object, "became_optional", field->has_become_optional);
 }
 
 char *source_table_write(const struct source_table *source)
@@ -214,7 +213,6 @@ static struct source_field source_field_read(yyjson_val *json)
         .old_kind = json_read_kind(yyjson_obj_get(json, "old_type")),
         .has_joined_key = yyjson_is_true(yyjson_obj_get(json, "joined_key")),
         .has_left_key = yyjson_is_true(yyjson_obj_get(json, "left_key")),
-        .has_become_optional = yyjson_is_true(yyjson_obj_get(json, "became_optional")),
     };
 }
 

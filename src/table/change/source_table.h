@@ -32,7 +32,6 @@ struct source_field {
     enum field_kind old_kind; /* before its type changed last; FIELD_ANY = it never did */
     bool has_joined_key;      /* the key didn't have it at first */
     bool has_left_key;        /* the key had it once */
-    bool has_become_optional; /* it was required once */
 };
 
 /* When an event happened in the source. */

@@ -1,6 +1,7 @@
 /* Keeps the statements that alter_check.c has found: tells of them, and stores them. */
 #include "table/ddl/alter.h"
 
+#include "base/log.h"
 #include "base/strlist.h"
 
 #include <yyjson.h>
@@ -94,10 +95,9 @@ void alter_give_up(struct alter *alter, const struct table_def *def, const struc
 {
     if (why != NULL) {
         alter->was_refused = true;
-        warning_say(WARN_REFUSED_ALTER, 0,
-                    "output.alter.columns: %s stays as it is, and may refuse rows or cut their "
-                    "values: %s. Remove that cause, then run: %s",
-                    def->name, why, item->statement);
+        log_notice("output.alter.columns: %s stays as it is, and may refuse rows: %s. Remove that "
+                   "cause, then run: %s",
+                   def->name, why, item->statement);
         alter_warn_of_null_keys(def, item);
     }
     strlist_add(&alter->given_up, mem_text(item->statement));
@@ -116,18 +116,16 @@ void alter_warn(struct alter *alter, const struct table_def *def, bool is_refuse
     };
 
     for (size_t i = 0; i < alter->count; i++) {
-        const struct alteration *item = &alter->items[i];
-        const uint64_t subject = warning_subject(item->statement);
+        struct alteration *item = &alter->items[i];
 
         if ((is_refused || item->is_migration) && !alter_should_run(alter, item) &&
-            !strlist_has(&alter->given_up, item->statement) &&
-            warning_is_due(WARN_COLUMN_TOO_NARROW, subject)) {
-            warning_say(WARN_COLUMN_TOO_NARROW, subject,
-                        "%s can't take all values that its records may have. %s%s: %s", def->name,
-                        def->dialect->is_ledger ? DIALECT_STOP_FIRST
-                            "The column must be in no view or index meanwhile. "
-                                                : "",
-                        ADVICE[item->need], item->statement);
+            !strlist_has(&alter->given_up, item->statement) && !item->is_told) {
+            item->is_told = true;
+            log_notice("%s can't take all values that its records may have. %s%s: %s", def->name,
+                       def->dialect->is_ledger ? DIALECT_STOP_FIRST
+                           "The column must be in no view or index meanwhile. "
+                                               : "",
+                       ADVICE[item->need], item->statement);
             alter_warn_of_null_keys(def, item);
         }
     }

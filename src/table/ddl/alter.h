@@ -1,5 +1,5 @@
 /* Finds the columns that can't take what change events have, and writes the statements that widen
- * them. output.alter.columns runs these; without the setting a warning shows them.
+ * them. output.alter.columns runs these; without the setting a notice shows them.
  *
  *     smallint, integer, bigint, numeric(p,s)   a wider integer, or numeric
  *     real; date                                double precision; a timestamp
@@ -29,6 +29,7 @@ struct alteration {
     char *statement;
     enum alter_need need;
     bool is_migration;           /* the source has changed: it is told even if no row is refused */
+    bool is_told;                /* the log has it */
     const struct column *column; /* gets `type`, which is for `kind`; NULL = no type changes */
     enum field_kind kind;
     char *type;
@@ -82,11 +83,11 @@ void alter_add_key(struct alter *alter, const struct table_def *def, const struc
 
 bool alter_should_run(const struct alter *alter, const struct alteration *item);
 
-/* The job won't run the item again. Warns with `why`, unless that is NULL. */
+/* The job won't run the item again. Logs `why`, unless that is NULL. */
 void alter_give_up(struct alter *alter, const struct table_def *def, const struct alteration *item,
                    const char *why);
 
-/* Warns once of each statement that the job doesn't run: of all if a row `is_refused`, else of
+/* Logs once each statement that the job doesn't run: all if a row `is_refused`, else
  * those that follow a migration. */
 void alter_warn(struct alter *alter, const struct table_def *def, bool is_refused);
 

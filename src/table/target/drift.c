@@ -194,6 +194,27 @@ static bool field_is_retyped(const struct source_field *old, const struct source
            old->precision != now->precision;
 }
 
+/* The new type holds each old value, so the source has hardly changed one. An integer that becomes
+ * a decimal doesn't count: cents often become units that way. */
+static bool field_is_widened(const struct source_field *old, const struct source_field *now)
+{
+    if (old->is_list != now->is_list) {
+        return false;
+    }
+    if (old->kind >= FIELD_INT16 && old->kind <= FIELD_INT64) {
+        return now->kind > old->kind && now->kind <= FIELD_INT64;
+    }
+    if (old->kind == FIELD_DECIMAL && now->kind == FIELD_DECIMAL) {
+        return now->digits >= old->digits;
+    }
+    if (old->kind >= FIELD_TIME && old->kind <= FIELD_DURATION) {
+        return now->kind == old->kind && now->digits > old->digits;
+    }
+    return (old->kind == FIELD_FLOAT32 && now->kind == FIELD_FLOAT64) ||
+           (old->kind == FIELD_DECIMAL && now->kind == FIELD_VARIABLE_DECIMAL) ||
+           (old->kind == FIELD_DATE && now->kind == FIELD_TIMESTAMP);
+}
+
 /* Also gives the fields of `now` their history. */
 static void drift_compare_fields(struct drift *drift, struct source_table *now)
 {
@@ -201,6 +222,7 @@ static void drift_compare_fields(struct drift *drift, struct source_table *now)
     struct buffer added = {0};
     struct buffer retyped = {0};
     struct buffer gone = {0};
+    bool may_be_renamed = false; /* a dropped column alone changes no other value */
 
     for (size_t i = 0; i < now->count; i++) {
         struct source_field *field = &now->fields[i];
@@ -212,20 +234,21 @@ static void drift_compare_fields(struct drift *drift, struct source_table *now)
         field->has_left_key =
             !strlist_has(&now->key, field->name) &&
             (strlist_has(&old->key, field->name) || (before != NULL && before->has_left_key));
-        field->has_become_optional = now->has_schema && !field->is_required && before != NULL &&
-                                     (before->is_required || before->has_become_optional);
         if (before == NULL) {
+            may_be_renamed = true;
             if (field->is_required || field->has_default) {
                 names_add_field(&added, drift, field->name);
             }
         } else if (field_is_retyped(before, field)) {
-            names_add_field(&retyped, drift, field->name);
+            if (!field_is_widened(before, field)) {
+                names_add_field(&retyped, drift, field->name);
+            }
             field->old_kind = before->kind;
         } else {
             field->old_kind = before->old_kind;
         }
     }
-    for (size_t i = 0; i < old->count; i++) {
+    for (size_t i = 0; may_be_renamed && i < old->count; i++) {
         if (source_table_field(now, old->fields[i].name) == NULL) {
             names_add_field(&gone, drift, old->fields[i].name);
         }

@@ -3,7 +3,7 @@
  * source may have changed rows without any event:
  *
  *     a new field is required, or has a default        the key has other fields
- *     a field is gone, or has another type             a full snapshot begins again
+ *     a field may be renamed, or has another type      a full snapshot begins again
  *     a second source table appears in the topic       the database has another name
  *
  * Only an event that is later in the source than the last change of the description can change it

@@ -34,7 +34,7 @@ def rows(database):
 
 
 def statements(job):
-    return re.findall(r"warning: .*? run: (ALTER .*)", job.service.log())
+    return re.findall(r"notice: .*? run: (ALTER .*)", job.service.log())
 
 
 @BOTH_WAYS
@@ -86,7 +86,7 @@ def test_both_ways_out_that_a_refusal_names_work(new_job, database, way):
 
 
 @pytest.mark.parametrize("is_owner", [True, False])
-def test_a_null_becomes_the_default_only_if_not_null_cannot_be_dropped(new_job, database, name, is_owner):
+def test_a_null_is_refused_only_if_not_null_cannot_be_dropped(new_job, database, name, is_owner):
     job = new_job("v int NOT NULL DEFAULT 7", **ALTER)
     if not is_owner:
         database.run(f"CREATE ROLE {name} LOGIN PASSWORD 'p'; GRANT ALL ON t TO {name}; GRANT ALL ON SCHEMA public TO {name}")
@@ -94,8 +94,8 @@ def test_a_null_becomes_the_default_only_if_not_null_cannot_be_dropped(new_job, 
     job.feed(Table(v=required(INT)).event(1, 1), Table(v=INT).event(2, 2))
     job.until_end()
     job.feed(Table(v=INT).event(3, None))
-    job.until_end()
-    assert rows(database)[2] == (3, None if is_owner else 7)
+    job.until_end(0 if is_owner else 77)
+    assert rows(database)[2:] == ([(3, None)] if is_owner else [])
     assert set(statements(job)) == (set() if is_owner else {'ALTER TABLE t ALTER "v" DROP NOT NULL'})
 
 
@@ -108,7 +108,7 @@ def test_a_time_in_a_table_without_a_key_gets_only_the_statement(new_job, databa
     assert database.rows(TYPES) == [("timestamp(0) with time zone",)]
 
 
-def test_a_column_under_a_view_gets_one_warning(new_job, database):
+def test_a_column_under_a_view_gets_one_notice(new_job, database):
     job = new_job("v int, w int", **ALTER, **{"batch.max.records": 2})
     database.run("CREATE VIEW report AS SELECT v FROM t")
     job.feed(*[Table(v=BIGINT, w=BIGINT).event(n, n, n) for n in range(5)])

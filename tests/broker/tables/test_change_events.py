@@ -56,9 +56,8 @@ def copy_postgres(copy, replay, form, more_ddl=""):
     replay("postgres", form, "log")
     copy.until_end()
     copy.assert_equal(recorded["rows"], postgres_tables.lost(form))
-    # Only the snapshot has generated columns.
     assert sorted(re.findall(r"warning: public\.(\S+) may differ from its source", copy.service.log_path.read_text())) == [
-        "column_dropped", "column_renamed", "column_renamed_both", "generated"]
+        "column_renamed", "column_renamed_both"]
 
 
 def test_the_recordings_are_those_of_the_tables_here():

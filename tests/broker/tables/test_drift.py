@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from events import BIGINT, INT, TEXT, Table, required
+from events import INT, TEXT, Table, required
 from job_status import LISTEN, get
 from manual import blocks
 from postgres import Pooler
@@ -13,9 +13,9 @@ from shared_sql import POD, lose_ledger
 
 SOURCE = {"source.database": "postgresql://nobody@127.0.0.1:1/shop"}      # nothing listens there
 OLD = Table(v=INT)
-NEW = Table(v=BIGINT, w=required(TEXT), iban={**TEXT, "parameters": {"masked": "true"}})
+NEW = Table(v=TEXT, w=required(TEXT), iban={**TEXT, "parameters": {"masked": "true"}})
 FIELDS = "SELECT f ->> 'name' a, f ->> 'type' b, f ? 'masked' c FROM oncesink_source, jsonb_array_elements(source -> 'fields') f"
-NEW_FIELDS = [("id", "int32", False), ("v", "int64", False), ("w", "string", False), ("iban", "string", True)]
+NEW_FIELDS = [("id", "int32", False), ("v", "string", False), ("w", "string", False), ("iban", "string", True)]
 
 
 @pytest.fixture
@@ -43,9 +43,9 @@ def test_a_migration_between_two_starts_is_told_once_whatever_comes_late(new_job
         (f"{job.name}-in", "t", "shop", "t", '["id"]')]
     if shared:
         lose_ledger(job.service)
-    migrated = NEW.event(3, 3, "w", "***")
+    migrated = NEW.event(3, "3", "w", "***")
     assert run(job, migrated) == ["new fields are required, or have a default: w", "fields have another type than before: v"]
-    assert run(job, late, first, migrated, NEW.event(4, 4, "w", "***"), partition=1) == []
+    assert run(job, late, first, migrated, NEW.event(4, "4", "w", "***"), partition=1) == []
     assert database.rows(FIELDS) == NEW_FIELDS
     assert job.rows("SELECT count(*) FROM oncesink_event WHERE text GLOB 'drift: *'") == [(2,)]
     job.service.start()
@@ -54,7 +54,7 @@ def test_a_migration_between_two_starts_is_told_once_whatever_comes_late(new_job
 
 def test_oncesink_source_comes_with_the_setting_and_again_if_it_is_lost(new_job, database):
     job = new_job()
-    run(job, NEW.event(1, 1, "w", "***"))
+    run(job, NEW.event(1, "1", "w", "***"))
     assert database.rows("SELECT to_regclass('oncesink_source') IS NULL") == [(True,)]
     for _ in range(2):
         assert job.service.run("--until-end", "--set", "source.database=" + SOURCE["source.database"]) == 0
@@ -66,7 +66,7 @@ def test_a_member_without_ledger_and_oncesink_source_warns_of_a_column_that_it_a
     job = new_job(**POD)
     run(job, OLD.event(1, 1))
     lose_ledger(job.service)
-    assert run(job, NEW.event(3, 3, "w", "***")) == ["new fields are required, or have a default: w"]
+    assert run(job, NEW.event(3, "3", "w", "***")) == ["new fields are required, or have a default: w"]
 
 
 def test_the_check_tries_the_permissions_for_oncesink_source(new_job, database, name):
@@ -87,5 +87,5 @@ def test_the_check_tries_the_permissions_for_oncesink_source(new_job, database, 
 def test_oncesink_source_is_written_through_pgbouncer(new_job, database, postgres):
     with Pooler(postgres) as pooler:
         job = new_job(**SOURCE, **{"output.database": pooler.address(database.name)})
-        assert len(run(job, OLD.event(1, 1), NEW.event(3, 3, "w", "***"))) == 2
+        assert len(run(job, OLD.event(1, 1), NEW.event(3, "3", "w", "***"))) == 2
     assert database.rows(FIELDS) == NEW_FIELDS
