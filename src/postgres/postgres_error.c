@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "base/strbuf.h"
 #include "base/text.h"
+#include "postgres/postgres_writer.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -230,7 +231,9 @@ bool postgres_refuse(struct postgres *postgres, const PGresult *result, struct e
     char *said = mem_text(words);
     char *more = mem_text(detail);
 
-    error_hide_values(result, column[0] != '\0', &said, &more);
+    if (strstr(words, REFUSAL) == NULL) { /* that text is the job's, and tells the cause */
+        error_hide_values(result, column[0] != '\0', &said, &more);
+    }
     err_set(err, kind, 0, "PostgreSQL: %.*s%s%.*s%s", err_fit(said, DETAIL_SHOWN), said,
             more[0] == '\0' ? "" : " (", err_fit(more, DETAIL_SHOWN), more,
             more[0] == '\0' ? "" : ")");

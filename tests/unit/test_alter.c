@@ -2,6 +2,7 @@
 #include "event_case.h"
 
 #include "table/ddl/alter.h"
+#include "table/ddl/column_width.h"
 #include "table/target/drift.h"
 
 #define V(type, more) FIELD("v", type, more)
@@ -58,7 +59,7 @@ static const char *statements_after(struct event_case event)
             &row, def,
             &(struct row_source){.settings = &settings, .table = &drift.source, .may_alter = true},
             change)) {
-        alter_check_values(&alter, def, change, &row);
+        (void)alter_check_values(&alter, def, change, &row);
     }
     row_deinit(&row);
     text[0] = '\0';
@@ -153,8 +154,34 @@ static void a_time_gains_the_digits_of_a_value_unless_it_is_a_key(void **state)
     }
     table_with("time(0) without time zone", "");
     def->keys[0].columns[0] = 1;
-    assert_asks("?" RETYPE("time without time zone"), .fields = V("string", ""),
-                .key = "{'v':'10:00:00.5'}", .row = "{'v':'10:00:00.5'}");
+    assert_asks("", .fields = V("string", ""), .key = "{'v':'10:00:00.5'}",
+                .row = "{'v':'10:00:00.5'}");
+}
+
+static void only_a_value_that_would_change_needs_a_wider_column(void **state)
+{
+    static const struct {
+        const char *type, *kept, *changed;
+        enum field_kind kind;
+    } CASES[] = {
+        {"numeric(10,2)", "-100.2500", "0.0149", FIELD_DECIMAL},
+        {"numeric(10,2)", "1.2345E2", "1.0E-3", FIELD_FLOAT64},
+        {"numeric(5,-2)", "1200", "120", FIELD_DECIMAL},
+        {"numeric(10,2)[]", "[1.5,0,null]", "[1.5,1.555]", FIELD_DECIMAL},
+        {"real", "0.1", "0.123456789012", FIELD_FLOAT64},
+        {"real", "0.10000000149011612", "16777217", FIELD_FLOAT64},
+        {"date", "2026-12-24T00:00:00.000Z", "2026-12-24T10:00:00Z", FIELD_INSTANT},
+        {"date", "2026-12-24T00:00:00", "2026-12-24T00:00:00.001", FIELD_TIMESTAMP},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(CASES) / sizeof(CASES[0]); i++) {
+        table_with(CASES[i].type, "");
+        assert_int_equal(column_unrounding(&def->columns[1], CASES[i].kind, CASES[i].kept),
+                         FIELD_ANY);
+        assert_int_not_equal(column_unrounding(&def->columns[1], CASES[i].kind, CASES[i].changed),
+                             FIELD_ANY);
+    }
 }
 
 static void a_column_with_a_default_loses_not_null_for_a_null(void **state)
@@ -245,6 +272,7 @@ int main(void)
         cmocka_unit_test_teardown(a_varchar_counts_characters_of_values_with_a_schema, teardown),
         cmocka_unit_test_teardown(a_time_gains_the_digits_of_a_value_unless_it_is_a_key, teardown),
         cmocka_unit_test_teardown(a_column_with_a_default_loses_not_null_for_a_null, teardown),
+        cmocka_unit_test_teardown(only_a_value_that_would_change_needs_a_wider_column, teardown),
         cmocka_unit_test_teardown(an_enum_gets_the_labels_of_a_field_that_is_an_enum, teardown),
         cmocka_unit_test_teardown(with_auto_the_key_must_have_gained_the_field, teardown),
         cmocka_unit_test_teardown(stored_statements_count_only_for_their_definition, teardown),

@@ -69,9 +69,10 @@ void alter_check_types(struct alter *alter, struct table_def *def, const struct 
  * output.table.rules = append leaves empty. */
 void alter_check_misfits(struct alter *alter, const struct table_def *def, const struct row *row);
 
-/* After row_make has succeeded. Also notices a value that contradicts a guessed type. */
-void alter_check_values(struct alter *alter, const struct table_def *def,
-                        const struct change *change, const struct row *row);
+/* After row_make has succeeded. Also notices a value that contradicts a guessed type. False: the
+ * row is refused, as a column would round a change event's value. */
+bool alter_check_values(struct alter *alter, const struct table_def *def,
+                        const struct change *change, struct row *row);
 
 /* True: the event's key has gained fields, and output.alter.columns will add them to the primary
  * key. Call alter_add_key for it, once the table has all events with the old key. */

@@ -95,9 +95,6 @@ static void alter_check_type(struct alter *alter, const struct table_def *def,
     }
     if (wider != FIELD_ANY) {
         alter_add_type(alter, def, column, wider, item);
-        if (item.is_migration || (alter->settings->alter_columns && !column->is_domain)) {
-            warning_mute(WARN_CUT_VALUES, column->subject); /* it would name the statement, too */
-        }
     } else if (is_of_mysql && old_kind == FIELD_BOOLEAN && type->kind == FIELD_INT16 &&
                column->kind == COLUMN_BOOLEAN && !def->dialect->is_ledger) {
         alter_add_tinyint(alter, def, column);
@@ -105,9 +102,6 @@ static void alter_check_type(struct alter *alter, const struct table_def *def,
                column_is_for(def, column, old_kind) && !column_is_for(def, column, type->kind)) {
         item.need = ALTER_CONVERTS;
         alter_add_type(alter, def, column, type->kind, item);
-    } else if (alter->settings->alter_columns && column_unrounded(column) == type->kind &&
-               column_may_gain_digits(def, column)) {
-        warning_mute(WARN_CUT_VALUES, column->subject); /* alter_check_digits prevents the cut */
     }
 }
 
@@ -205,25 +199,38 @@ static void alter_check_text(struct alter *alter, const struct table_def *def,
     }
 }
 
-/* The value tells the digits of a second. No schema has the source's precision. `text` may be an
- * array. PostgreSQL rounds without an error, so the statement is told at once. */
-static void alter_check_digits(struct alter *alter, const struct table_def *def,
-                               const struct column *column, struct bytes text)
+/* PostgreSQL rounds without an error. False: the row is refused for that. If output.alter.columns
+ * widens the column, the record comes again. */
+static bool alter_check_rounding(struct alter *alter, const struct table_def *def, struct row *row,
+                                 size_t index)
 {
-    int place = 0; /* of the next digit behind a point; 0 = it is behind none */
+    const struct column *column = &def->columns[index];
+    const struct field_type *type = row->fields[index].type;
+    const struct field_type *item = column->is_list ? field_type_item(type) : type;
+    const enum field_kind kind =
+        column_unrounding(column, item != NULL ? item->kind : FIELD_ANY, row->cells[index].text.at);
+    const bool needs_day =
+        column->kind == COLUMN_TIME && (kind == FIELD_TIMESTAMP || kind == FIELD_INSTANT);
+    char *wider;
+    char *statement;
+    char *why;
 
-    for (int64_t i = 0; i < text.size; i++) {
-        if (place == 0 || text.at[i] < '0' || text.at[i] > '9') {
-            place = text.at[i] == '.' ? 1 : 0;
-        } else if (place++ > column->size && text.at[i] != '0') {
-            const struct alteration item = {
-                .need = column_may_gain_digits(def, column) ? ALTER_WIDENS : ALTER_BY_HAND,
-                .is_migration = warning_is_due(WARN_CUT_VALUES, column->subject)};
-
-            alter_add_type(alter, def, column, column_unrounded(column), item);
-            return;
-        }
+    if (kind == FIELD_ANY) {
+        return true;
     }
+    if (type != NULL && column_may_gain_digits(def, column) && !needs_day) {
+        alter_add_type(alter, def, column, kind, (struct alteration){.is_told = true});
+    }
+    wider = def->dialect->type_for(&(struct ddl_column){.kind = kind, .is_list = column->is_list});
+    statement = def->dialect->retype(def, column, wider);
+    why = mem_print("the column, a %s, would round or cut the source's value. Run: %s%s%s",
+                    column->type, statement, needs_day ? " USING date 'epoch' + " : "",
+                    needs_day ? column->sql_name : "");
+    row_refuse(row, column->name, why);
+    free(why);
+    free(statement);
+    free(wider);
+    return false;
 }
 
 /* Without a schema, output.create.tables and output.create.columns guess by the first values. */
@@ -299,16 +306,17 @@ void alter_check_misfits(struct alter *alter, const struct table_def *def, const
     }
 }
 
-void alter_check_values(struct alter *alter, const struct table_def *def,
-                        const struct change *change, const struct row *row)
+bool alter_check_values(struct alter *alter, const struct table_def *def,
+                        const struct change *change, struct row *row)
 {
+    bool fits = true;
     bool is_typed = change->is_debezium && change->row.type != NULL;
     bool may_be_guessed = change->row.type == NULL &&
                           (alter->settings->create_tables || alter->settings->create_columns);
 
     if (!def->dialect->checks_values || !change_writes_row(change) ||
-        !(is_typed || may_be_guessed)) {
-        return;
+        !(change->is_debezium || may_be_guessed)) {
+        return true;
     }
     for (size_t i = 0; i < def->count; i++) {
         const struct column *column = &def->columns[i];
@@ -317,10 +325,14 @@ void alter_check_values(struct alter *alter, const struct table_def *def,
         if (column->source != FROM_FIELD || cell->kind == CELL_ABSENT) {
             continue;
         }
+        if (change->is_debezium && !def->is_appended && column->kind >= COLUMN_REAL &&
+            (cell->kind == CELL_TEXT || cell->kind == CELL_NUMBER)) {
+            fits &= alter_check_rounding(alter, def, row, i);
+        }
         if (!is_typed) {
-            alter_check_guess(alter, def, column, cell);
-        } else if (cell->kind == CELL_TEXT && column_unrounded(column) != FIELD_ANY) {
-            alter_check_digits(alter, def, column, cell->text);
+            if (may_be_guessed) {
+                alter_check_guess(alter, def, column, cell);
+            }
         } else if (cell->kind == CELL_TEXT && (column->size > 0 || column->labels != NULL)) {
             alter_check_text(alter, def, column, row->fields[i]);
         } else if (cell_inserts_no_value(cell) && column->is_required &&
@@ -332,6 +344,7 @@ void alter_check_values(struct alter *alter, const struct table_def *def,
                                                         def->root_name, column->sql_name)});
         }
     }
+    return fits;
 }
 
 /* ---- the key ---- */

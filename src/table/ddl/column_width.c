@@ -1,5 +1,8 @@
 #include "table/ddl/column_width.h"
 
+#include <float.h>
+#include <math.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -74,7 +77,8 @@ enum field_kind column_widened(const struct column *column, const struct field_t
     return FIELD_ANY;
 }
 
-enum field_kind column_unrounded(const struct column *column)
+/* For a column that rounds seconds: the kind whose column keeps all digits. Else FIELD_ANY. */
+static enum field_kind column_unrounded(const struct column *column)
 {
     if (column->size < 0 || column->size >= SECOND_DIGITS_MAX) {
         return FIELD_ANY;
@@ -89,4 +93,88 @@ enum field_kind column_unrounded(const struct column *column)
         return FIELD_INSTANT;
     }
     return column->kind == COLUMN_INTERVAL ? FIELD_DURATION : FIELD_ANY;
+}
+
+/* ---- values that PostgreSQL would change, without an error ---- */
+
+/* Some number in the text has a digit other than 0 beyond so many decimal places. */
+static bool text_exceeds_places(const char *text, int places, bool has_exponents)
+{
+    while (*(text += strcspn(text, "0123456789")) != '\0') {
+        const char *point = text + strspn(text, "0123456789");
+        const char *end = *point == '.' ? point + 1 + strspn(point + 1, "0123456789") : point;
+        const char *last = end;
+        char *next = (char *)end;
+        long exponent = has_exponents && (*end | 0x20) == 'e' ? strtol(end + 1, &next, 10) : 0;
+
+        while (last > text && (last[-1] == '0' || last[-1] == '.')) {
+            last--;
+        }
+        if (last > text && last - point - (last > point ? 1 : 0) - places > exponent) {
+            return true;
+        }
+        text = next;
+    }
+    return false;
+}
+
+/* A real gives the number back: exactly, or as its digits. */
+static bool real_keeps(double number)
+{
+    const double real = (float)number;
+    char digits[32];
+
+    for (int count = FLT_DIG; islessgreater(real, number) && count <= FLT_DECIMAL_DIG; count++) {
+        snprintf(digits, sizeof(digits), "%.*g", count, real);
+        if (!islessgreater(strtof(digits, NULL), (float)real)) {
+            return !islessgreater(strtod(digits, NULL), number);
+        }
+    }
+    return !islessgreater(real, number);
+}
+
+static bool text_exceeds_real(const char *text)
+{
+    char *end;
+
+    for (; *(text += strcspn(text, "0123456789")) != '\0'; text = end) {
+        if (!real_keeps(strtod(text, &end))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Some timestamp in the text isn't at midnight. Its hour stands before its first colon. */
+static bool text_has_clock(const char *text)
+{
+    for (const char *at = text; (at = strchr(at, ':')) != NULL;) {
+        if (at - text < 2 || at[-2] != '0' || at[-1] != '0') {
+            return true;
+        }
+        at += strspn(at, "0:.");
+        if (*at >= '1' && *at <= '9') {
+            return true;
+        }
+    }
+    return false;
+}
+
+enum field_kind column_unrounding(const struct column *column, enum field_kind kind,
+                                  const char *text)
+{
+    const bool is_timestamp = kind == FIELD_TIMESTAMP || kind == FIELD_INSTANT;
+
+    if (column->kind == COLUMN_DECIMAL && column_type_begins(column, "numeric(")) {
+        return text_exceeds_places(text, column->size, true) ? FIELD_DECIMAL : FIELD_ANY;
+    }
+    if (column->kind == COLUMN_REAL && kind == FIELD_FLOAT64) {
+        return column_type_begins(column, "real") && text_exceeds_real(text) ? kind : FIELD_ANY;
+    }
+    if (is_timestamp &&
+        (column->kind == COLUMN_TIME || (column->kind == COLUMN_DATE && text_has_clock(text)))) {
+        return kind;
+    }
+    kind = column_unrounded(column);
+    return kind != FIELD_ANY && text_exceeds_places(text, column->size, false) ? kind : FIELD_ANY;
 }

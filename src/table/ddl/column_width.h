@@ -9,7 +9,9 @@
 enum field_kind column_widened(const struct column *column, const struct field_type *type,
                                enum field_kind old_kind);
 
-/* For a column that rounds seconds: the kind whose column keeps all digits. Else FIELD_ANY. */
-enum field_kind column_unrounded(const struct column *column);
+/* If PostgreSQL's column would round or cut the value: the kind whose column keeps it. Else
+ * FIELD_ANY. `text` may be an array; `kind` is that of its field, or of the items. */
+enum field_kind column_unrounding(const struct column *column, enum field_kind kind,
+                                  const char *text);
 
 #endif

@@ -6,6 +6,7 @@
 #include "table/def/soft_delete.h"
 #include "table/row/jdbc.h"
 #include "table/value/cell.h"
+#include "table/value/logical_type.h"
 
 #include <assert.h>
 #include <yyjson.h>
@@ -15,6 +16,7 @@ void ddl_deinit(struct ddl *ddl)
     for (size_t i = 0; i < ddl->count; i++) {
         free(ddl->columns[i].name);
         free(ddl->columns[i].type);
+        free(ddl->columns[i].older_value);
     }
     free(ddl->columns);
     *ddl = (struct ddl){0};
@@ -234,7 +236,6 @@ static struct ddl_column *ddl_add(struct ddl *ddl, const struct dialect *dialect
 bool ddl_add_field(struct ddl *ddl, const struct table_def *def, const struct change *change,
                    yyjson_val *name)
 {
-    const struct field_type *type = field_type_member(change->row.type, change_json_name(name));
     struct ddl_column *column;
 
     if (change->row.type == NULL && yyjson_is_null(yyjson_obj_iter_get_val(name))) {
@@ -247,13 +248,71 @@ bool ddl_add_field(struct ddl *ddl, const struct table_def *def, const struct ch
     ddl->is_for_columns = true;
     ddl->is_appended = def->is_appended;
     column = ddl_add(ddl, def->dialect, def->map, change, &change->row, name);
-    if (column == NULL || column->kind == FIELD_ANY) {
-        return false;
+    return column != NULL && column->kind != FIELD_ANY;
+}
+
+/* The field's default as SQL; NULL = it is of no use. Debezium makes up times and UUIDs. */
+static char *default_literal(const struct field_type *type, yyjson_val *value)
+{
+    const char *text = yyjson_get_str(value);
+    struct buffer digits = {0};
+
+    if (type->kind == FIELD_BOOLEAN && yyjson_is_bool(value)) {
+        return mem_text(yyjson_is_true(value) ? "true" : "false");
     }
-    /* drift.c warns of Debezium's fields. */
-    column->misses_default |=
-        def->is_jdbc && type != NULL && type->has_default && !change->is_debezium;
-    return true;
+    if (type->kind == FIELD_TEXT || type->kind == FIELD_JSON) {
+        bool is_plain = text != NULL && strcspn(text, "\\") == yyjson_get_len(value) &&
+                        text_valid(text, strlen(text)) == strlen(text);
+
+        return is_plain ? strbuf_quote(text, '\'') : NULL;
+    }
+    if ((type->kind < FIELD_INT16 || type->kind > FIELD_FLOAT64) && type->kind != FIELD_DECIMAL &&
+        type->kind != FIELD_VARIABLE_DECIMAL) {
+        return NULL;
+    }
+    if (yyjson_is_raw(value)) {
+        return mem_text(yyjson_get_raw(value));
+    }
+    if (logical_type_put(&(struct conversion){.kind = COLUMN_DECIMAL}, type, value, &digits) !=
+        LOGICAL_NUMBER) {
+        buffer_deinit(&digits);
+        return NULL;
+    }
+    buffer_put(&digits, "", 1);
+    return digits.at;
+}
+
+/* Debezium sends such a default for any expression that it can't compute, as for a bigserial. */
+static bool literal_may_be_made_up(const char *literal)
+{
+    return literal[strspn(literal, "0.")] == '\0' || strcmp(literal, "''") == 0 ||
+           strcmp(literal, "'{}'") == 0;
+}
+
+void ddl_fill_older_rows(struct ddl *ddl, const struct table_def *def, const struct change *change,
+                         yyjson_val *name)
+{
+    const struct field_type *type = field_type_member(change->row.type, change_json_name(name));
+    const char *text = field_map_new_column(def->map, name, ddl->is_appended);
+    struct ddl_column *column = ddl_find(ddl, text, strlen(text), def->dialect);
+    char *literal;
+
+    /* An optional column may have got its default after the older rows got NULL. */
+    if (column == NULL || column->older_value != NULL || ddl->is_appended || type == NULL ||
+        type->kind != column->kind || type->is_masked ||
+        (change->is_debezium && !type->is_required)) {
+        return;
+    }
+    literal = default_literal(type, yyjson_doc_get_root(type->default_value));
+    if (literal != NULL && change->is_debezium && literal_may_be_made_up(literal)) {
+        char *own = default_literal(type, yyjson_obj_iter_get_val(name));
+
+        column->older_value = own != NULL && strcmp(own, literal) == 0 ? mem_text(literal) : NULL;
+        free(own);
+        free(literal);
+    } else {
+        column->older_value = literal;
+    }
 }
 
 /* The default is for the rows that are there. A JDBC sink writes texts to __deleted. */
@@ -484,8 +543,9 @@ char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const ch
             strbuf_list(&list, "; ", "ALTER TABLE %s %s %s %s",
                         is_partition ? def->root_name : name, dialect->add_column, quoted, type);
         }
-        if (column->default_expr != NULL) {
-            strbuf_add(&list, " DEFAULT %s", column->default_expr);
+        if (column->default_expr != NULL || column->older_value != NULL) {
+            strbuf_add(&list, " DEFAULT %s",
+                       column->default_expr != NULL ? column->default_expr : column->older_value);
         }
         if (is_known && column->is_key) {
             strbuf_list(&key, ", ", "%s", quoted);

@@ -31,6 +31,11 @@ void ddl_deinit(struct ddl *ddl);
 bool ddl_add_field(struct ddl *ddl, const struct table_def *def, const struct change *change,
                    struct yyjson_val *name);
 
+/* After ddl_add_field, for a field that the older rows' records didn't have: gives these rows the
+ * constant default of its schema, as its source has done. */
+void ddl_fill_older_rows(struct ddl *ddl, const struct table_def *def, const struct change *change,
+                         struct yyjson_val *name);
+
 /* Adds the fields and the key of a change whose table is missing. `map` may be NULL. If the
  * record lacks a field of output.table.key.fields, it adds nothing and returns that; else NULL. */
 const char *ddl_add_change(struct ddl *ddl, const struct dialect *dialect, struct field_map *map,

@@ -27,7 +27,7 @@ struct ddl_column {
     bool is_part;               /* a kafka_ column, whose type no field changes */
     bool has_two_types;         /* schemas disagree, so the values decide */
     size_t counts[DDL_CLASSES]; /* of its values, with output.table.rules = append */
-    bool misses_default;        /* a JDBC sink would give the field's default to the older rows */
+    char *older_value;          /* the default that fills the older rows; NULL = none. Owned */
     const char *default_expr;   /* NULL = none */
     /* The source's column has this type of PostGIS or pgvector; NULL = it hasn't. */
     const char *extension_type;

@@ -13,15 +13,15 @@ enum { NAMES_SHOWN = 200 }; /* bytes of them in a sign */
 void drift_deinit(struct drift *drift)
 {
     drift_reset(drift, NULL);
-    strlist_deinit(&drift->without_column);
+    strlist_deinit(&drift->new_fields);
 }
 
-/* `without_column` stays: the run that has added these columns is rolled back and repeated. */
+/* `new_fields` stays: the run that has added these columns is rolled back and repeated. */
 void drift_reset(struct drift *drift, const char *json)
 {
     source_table_deinit(&drift->source);
     strlist_deinit(&drift->signs);
-    *drift = (struct drift){.map = drift->map, .without_column = drift->without_column};
+    *drift = (struct drift){.map = drift->map, .new_fields = drift->new_fields};
     if (json != NULL && !source_table_read(json, &drift->source)) {
         drift->source = (struct source_table){0};
     }
@@ -236,6 +236,9 @@ static void drift_compare_fields(struct drift *drift, struct source_table *now)
             (strlist_has(&old->key, field->name) || (before != NULL && before->has_left_key));
         if (before == NULL) {
             may_be_renamed = true;
+            if (!strlist_has(&drift->new_fields, field->name)) {
+                strlist_add(&drift->new_fields, mem_text(field->name));
+            }
             if (field->is_required || field->has_default) {
                 names_add_field(&added, drift, field->name);
             }
@@ -289,11 +292,11 @@ static void drift_compare_columns(struct drift *drift, const struct source_table
 
         if (def != NULL &&
             table_def_field_column(def, field->name, strlen(field->name), i) == NULL &&
-            !strlist_has(&drift->without_column, field->name)) {
-            strlist_add(&drift->without_column, mem_text(field->name));
+            !strlist_has(&drift->new_fields, field->name)) {
+            strlist_add(&drift->new_fields, mem_text(field->name));
         }
         if ((field->is_required || field->has_default) &&
-            strlist_has(&drift->without_column, field->name)) {
+            strlist_has(&drift->new_fields, field->name)) {
             names_add_field(&added, drift, field->name);
         }
     }

@@ -22,12 +22,12 @@ struct drift {
     struct field_map *map;      /* borrowed, or NULL: an excluded field gives no sign */
     struct source_table source; /* empty until drift_is_known */
     bool has_changed;           /* since drift_reset */
-    struct strlist signs; /* since drift_reset; each says what happened, and what may differ */
+    struct strlist signs;      /* since drift_reset; each says what happened, and what may differ */
+    struct strlist new_fields; /* this process has seen them appear in the source */
 
     /* Private to drift.c. */
     uint64_t shape;       /* of the last event that agreed with `source`; 0 = none */
     uint64_t other_shape; /* the same, of another table in the topic */
-    struct strlist without_column;
 };
 
 void drift_deinit(struct drift *drift);

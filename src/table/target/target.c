@@ -500,10 +500,9 @@ static void target_warn_of_times(const struct target *target)
         }
     }
     if (names.size > 0) {
-        warning_say(WARN_NEW_TIME_COLUMN, 0,
-                    "%s has new time columns: %s. Confluent's JDBC sink can't write Debezium's "
-                    "times into them. Before you hand back to that sink, give them its types",
-                    target->name, names.at);
+        log_notice("%s has new time columns: %s. Confluent's JDBC sink can't write Debezium's "
+                   "times into them. Before you hand back to that sink, give them its types",
+                   target->name, names.at);
     }
     buffer_deinit(&names);
 }
@@ -514,15 +513,6 @@ void target_warn_of_new_columns(const struct target *target, const struct dialec
         target_warn_of_decimals(target);
     } else if (target->is_taken_over) {
         target_warn_of_times(target);
-    }
-    for (size_t i = 0; i < target->ddl.count; i++) {
-        if (target->ddl.columns[i].misses_default) {
-            warning_say(
-                WARN_MISSED_DEFAULT, 0,
-                "%s: the new column %s is NULL in the older rows, though its field has a default. "
-                "A JDBC sink would give them that value. If they need it, update them yourself",
-                target->name, target->ddl.columns[i].name);
-        }
     }
     if (target->ddl.has_lost_types) {
         warning_say(

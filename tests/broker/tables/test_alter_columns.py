@@ -103,9 +103,23 @@ def test_a_time_in_a_table_without_a_key_gets_only_the_statement(new_job, databa
     database.run("CREATE TABLE t (id int, v timestamptz(0))")
     job = new_job(None, **ALTER)
     job.feed((None, Table(v=INSTANT).event(1, "1970-01-01T10:00:00.1Z")[1]))
-    job.until_end()
+    job.until_end(77)
     assert job.service.log().count('ALTER TABLE t ALTER "v" TYPE timestamp with time zone') == 1
     assert database.rows(TYPES) == [("timestamp(0) with time zone",)]
+
+
+@pytest.mark.parametrize("in_ledger", [False, True])
+def test_older_rows_get_only_a_default_that_debezium_has_not_made_up(new_job, database, in_ledger):
+    job = new_job(None, **{"output.create.tables": "true", "output.create.columns": "true"})
+    if in_ledger:
+        del job.service.settings["output.database"]
+    job.feed(Table(v=INT).event(1, 1))
+    job.until_end()
+    zero = required(INT) | {"default": 0}
+    job.feed(Table(v=INT, state=required(TEXT) | {"default": "it's"}, count=zero, serial=zero, later=INT | {"default": 5},
+                   day=required(DATE) | {"default": 7}).event(2, 2, "x", 0, 2, 5, 7))
+    job.until_end()
+    assert (job if in_ledger else database).rows("SELECT * FROM t WHERE id = 1") == [(1, 1, "it's", 0, None, None, None)]
 
 
 def test_a_column_under_a_view_gets_one_notice(new_job, database):

@@ -45,7 +45,7 @@ def truncate():
 @everywhere
 def test_a_warning_counts_once_though_its_batch_runs_twice(new_job, where):
     """With PostgreSQL, the first one comes when the rows are made, and the second when they are written."""
-    job, table = new_job(), Table(n=INT)
+    job, table = new_job(), Table(n=INT | {"optional": False})
     assert run(job, table.event(1, 1)) == []
     job.feed(table.event(0, 5, op="d"), table.event(2, 2, op="u"))
     steps = ["stage-before-commit", "stage-after-commit"] if where == "ledger" else ["database-before-commit", "database-after-commit"]

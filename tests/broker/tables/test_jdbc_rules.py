@@ -177,11 +177,11 @@ def test_a_flat_records_deleted_is_an_ordinary_field(new_job, database, columns,
     assert bool(warnings) == (not settings)
 
 
-def test_a_new_column_has_no_default_and_says_so(new_job, database):
+def test_older_rows_get_the_default_of_a_new_column(new_job, database):
     job = new_job("id int", INSERTS | JDBC | CREATES, [typed(id=1, n=5, tier=7, card=4)])
+    database.run("INSERT INTO t VALUES (0)")
     job.until_end()
-    assert rows(database) == "(1,5,7)"
-    assert "new column tier is NULL in the older rows" in job.service.log() and job.service.log().count("new column") == 1
+    assert database.rows("SELECT * FROM t ORDER BY id") == [(0, None, 3), (1, 5, 7)]
 
 
 @pytest.mark.parametrize("settings, records, wanted", [
