@@ -117,9 +117,10 @@ static bool table_run_set_aside(struct table_run *table_run, size_t record, cons
 /* ---- missing tables and columns ---- */
 
 /* After row_make, with output.create.columns: notes a new column for each field that has none. */
-static void table_run_note_extras(struct table_run *table_run, struct target *target,
+static void table_run_note_extras(struct table_run *table_run, const struct topic_target *topic,
                                   const struct change *change)
 {
+    struct target *target = topic->target;
     const struct row *row = &table_run->row;
     const struct table_settings *settings = &table_run->targets->config->table;
 
@@ -145,6 +146,12 @@ static void table_run_note_extras(struct table_run *table_run, struct target *ta
                  target->def, field_map_column_name(target->def->map,
                                                     change_json_name(row->extras[i]))) == NULL) &&
             ddl_add_field(&target->ddl, target->def, change, row->extras[i])) {
+            /* A field that was merely left out has its own values in the older rows. */
+            if (change->is_debezium
+                    ? strlist_has(&topic->drift.new_fields, change_json_name(row->extras[i]))
+                    : target->def->is_jdbc) {
+                ddl_fill_older_rows(&target->ddl, target->def, change, row->extras[i]);
+            }
             table_run->needs_ddl = target->needs_ddl = true;
         }
     }
@@ -319,8 +326,8 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     if (row->has_misfit) {
         alter_check_misfits(&target->alter, target->def, row);
     }
+    fits = fits && alter_check_values(&target->alter, target->def, change, row);
     if (fits) {
-        alter_check_values(&target->alter, target->def, change, row);
         output_table_check_topics(table_run->targets, topic, row);
         output_table_follow_repeats(table_run->run, &table_run->tombstones, topic, change, row);
     }
@@ -331,7 +338,7 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     if (target->alter.is_due) {
         table_run->needs_ddl = target->needs_ddl = true;
     }
-    table_run_note_extras(table_run, target, change);
+    table_run_note_extras(table_run, topic, change);
     if (table_run->needs_ddl) {
         return true;
     }

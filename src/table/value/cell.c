@@ -291,8 +291,6 @@ static OUT_OF_LINE const char *cell_convert(struct cell *cell, const struct cell
     }
     if (type == NULL || type->kind == FIELD_TEXT) {
         cell_warn_of_form(rules, column, field.json);
-    } else if (!rules->def->dialect->is_ledger && type == field.type) {
-        cell_warn_of_cut(rules->def, column, column->is_list ? field_type_item(type) : type);
     }
     cell->room.size = 0;
     if (!is_json) {

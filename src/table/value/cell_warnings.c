@@ -104,52 +104,6 @@ void cell_note_field_name(const struct table_def *def, struct column *column, st
     }
 }
 
-/* PostgreSQL rounds or truncates values for such a column silently. */
-static bool column_is_narrower(const struct column *column, const struct field_type *type)
-{
-    bool has_clock = type->kind == FIELD_TIMESTAMP || type->kind == FIELD_INSTANT;
-    bool has_size = column->size != COLUMN_NO_SIZE;
-
-    if (column->kind == COLUMN_DATE) {
-        return has_clock;
-    }
-    if (column->kind == COLUMN_REAL) {
-        return type->kind == FIELD_FLOAT64 && strncmp(column->type, "real", strlen("real")) == 0;
-    }
-    if (column->kind == COLUMN_DECIMAL) {
-        return type->kind == FIELD_DECIMAL && has_size && type->digits > column->size;
-    }
-    if (column->kind == COLUMN_TIME && has_clock) {
-        return true;
-    }
-    if (!has_clock && type->kind != FIELD_TIME) {
-        return false;
-    }
-    if (column->kind < COLUMN_TIME || column->kind > COLUMN_INSTANT || !has_size) {
-        return false;
-    }
-    /* Debezium sends up to 3 digits as ms, and more as µs. So only a field in µs and a column of at
-     * most 3 digits surely differ. */
-    return type->digits > 3 && column->size <= 3;
-}
-
-void cell_warn_of_cut(const struct table_def *def, struct column *column,
-                      const struct field_type *type)
-{
-    if (type != NULL && column_is_narrower(column, type) &&
-        warning_is_due(WARN_CUT_VALUES, column->subject)) {
-        char *wider = def->dialect->type_for(
-            &(struct ddl_column){.kind = type->kind, .is_list = column->is_list});
-
-        warning_say(
-            WARN_CUT_VALUES, column->subject,
-            "%s: the column %s, a %s, keeps less than its field's type has, so values are "
-            "rounded or truncated. To keep them from now on: ALTER TABLE %s ALTER %s TYPE %s",
-            def->name, column->name, column->type, def->root_name, column->sql_name, wider);
-        free(wider);
-    }
-}
-
 /* Debezium takes the scale of a numeric(5,-2) for 2046. */
 void cell_warn_of_scale(const struct table_def *def, struct column *column,
                         const struct field_type *type)

@@ -12,10 +12,6 @@ void cell_warn_of_form(const struct cell_rules *rules, struct column *column,
 /* Debezium's bytes in another encoding than base64. */
 void cell_warn_of_encoding(const struct table_def *def, struct column *column, struct field field);
 
-/* A column that rounds or truncates values of the type. */
-void cell_warn_of_cut(const struct table_def *def, struct column *column,
-                      const struct field_type *type);
-
 /* A decimal without a scale that can be used. */
 void cell_warn_of_scale(const struct table_def *def, struct column *column,
                         const struct field_type *type);

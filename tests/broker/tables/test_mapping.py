@@ -37,7 +37,8 @@ def test_a_created_table_follows_a_migration_under_its_own_names(new_job, databa
     long = ("a_b" * 30)[:63]
     assert database.rows("SELECT to_json(t) FROM sales.order_lines t ORDER BY line_no") == [
         ({'x"; --': 1, "line_no": 1, long: None},), ({'x"; --': 1, "line_no": 5_000_000_000, long: "1970-01-02"},)]
-    assert "another type than before: lineNo." in job.service.log()
+    assert "the key has other fields than before: id, lineNo." in job.service.log()
+    assert "another type than before" not in job.service.log()
 
 
 @BOTH_WAYS
