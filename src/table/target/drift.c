@@ -161,7 +161,7 @@ static void drift_add_sign(struct drift *drift, const char *what, struct buffer 
 static void drift_add_new_fields(struct drift *drift, struct buffer *names)
 {
     drift_add_sign(drift, "new fields are required, or have a default", names,
-                   "The source's older rows have values there, and the copy's don't");
+                   "The source's older rows have values there, which the copy's may lack");
 }
 
 /* An enum that only gains labels keeps its rows. One that loses a label has renamed it. */
