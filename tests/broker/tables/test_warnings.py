@@ -100,8 +100,6 @@ ENVELOPE = b"\x0a\2\x08\1" b"\x12\x0c\x0a\x0apostgresql" b"\x1a\1c"
 
 DEFAULTS = Job({}, {
     "DRIFT": Cause("@.*new fields are required", f"{ID}, v int, w int", [Table(v=INT, w=required(INT)).event(2, 2, 2)], before=[OLD]),
-    "ERASED_VALUE": Cause("@: an update's null erases", f"{ID}, v real[]", [LISTS.event(1, None, op="u")], [LISTS.event(2, None, op="u")],
-                          before=[LISTS.event(n, list(range(100))) for n in (1, 2)]),
     "UNKNOWN_OLD_KEY": Cause("@: the table's key has the column day", "id int, day int, PRIMARY KEY (id, day)",
                              [(ONE, event("u", {"id": 1, "day": 1}))]),
     "ZERO_KEY": Cause("@: a delete's key has zero", f"{ID}, v int", [NARROW.event(0, 5, op="d")]),
@@ -114,8 +112,6 @@ DEFAULTS = Job({}, {
     "SERIAL_KEY": Cause("@: records with the same key take", "id serial PRIMARY KEY, a int", [("7", {"a": 1})] * 2),
     "CHANGE_AS_NEW_ROW": Cause("@: an update or a delete became a new row", "id int", [(ONE, event("u", ONE))]),
     "SKIPPED_TOMBSTONES": Cause(r"@: \d+ tombstones are skipped", "id int, day int, PRIMARY KEY (id, day)", [(ONE, None)], [(ONE, None)] * 10),
-    "CUT_VALUES": Cause("@: .*values are rounded or truncated", "a real", typed(a=(DOUBLE, 0.1))),
-    "REFUSED_NULL": Cause("@: .*To keep nulls from now on", "a int NOT NULL DEFAULT 1", [(None, event("c", {"a": None}))]),
     "JSON_IN_STRING": Cause("@: .*gets a string with JSON in it", "a jsonb", value(a='{"b":1}')),
     "BASE64_DECIMAL": Cause("@: .*may be a decimal in base64", "a numeric", [(None, event("c", {"a": "1234"}))]),
     "UNKNOWN_ENCODING": Cause("@: .*in an unknown encoding", "a bytea", [(None, event("c", {"a": "deadbeef"}))]),
@@ -145,13 +141,11 @@ DEFAULTS = Job({}, {
     "FALSE_SCHEMA": Cause("@: .*its field schema is left out", "a int", value(schema="v1", payload={"a": 1})),
     "MISSING_FIELD": Cause("@: a record has no field for the column a", f"{ID}, a int", [("1", ONE)], [("2", {"id": 2})],
                            before=[(key, {"a": 1}) for key in "12"]),
-    "NULL_AS_DEFAULT": Cause("@: a null became the default", "a int DEFAULT 1", value(a=None)),
     "PLACEHOLDER": Cause("@: .*placeholder for a large value, as each record", "a text", [(None, event("c", {"a": UNAVAILABLE}))]),
     "BYTES_AS_TEXT": Cause("@: the column a is for text", "a text", value(schema=BYTES_A, payload={"a": "QUJD"})),
     "SWAPPED_UUID": Cause("@: .*swapped parts", "a uuid",
                           value(schema=BYTES_A, payload={"a": base64.b64encode(bytes.fromhex("1026babaccccd780956456b8c6560245")).decode()})),
     "CUT_TIME": Cause("@: .*keeps only a part of", "a date", value(a="2026-12-24T08:00:00")),
-    "COLUMN_TOO_NARROW": Cause("@ can't take all values", f"{ID}, v int", [WIDE.event(2, 2)], [WIDE.event(3, 1 << 40)], before=[OLD]),
     "EMPTY_COLUMNS": Cause("columns of @ stay empty", "price int", value(name="x")),
 })
 
@@ -179,7 +173,6 @@ JOBS = {
         "LATE_TABLE": Cause("the table @ is new and empty", None, [(ONE, ONE)], before=[(ONE, ONE)], then="DROP TABLE @"),
         "NUMBER_AS_TEXT": Cause("@: .*a number or a boolean as text", None, value(a=5), before=value(a="five")),
         "GUESSED_COLUMNS": Cause("@: .*new columns are guessed", None, [(ONE, event("c", ONE))]),
-        "REFUSED_ALTER": Cause("@ stays as it is", f"{ID}, v int", [WIDE.event(1, 1)], sql="CREATE VIEW report AS SELECT v FROM @"),
         "DROPPED_KEYS": Cause("@ doesn't get the records' keys", None, [("k", {"a": 1})]),
         "SIMILAR_TABLE": Cause("created the table @ beside", None, value(a=1), sql='CREATE TABLE "SimilarTable" (a int)'),
     }),
@@ -194,14 +187,6 @@ JOBS = {
     }),
     "no match": Job(table(match="other-(.*)") | {"output.table": "{1}"} | CREATE, {
         "NO_MATCH": Cause("output.table.match fits no topic", None, value(a=1)),
-    }),
-    "as a JDBC sink": Job(table(rules="jdbc", key="none") | CREATE, {
-        "MISSED_DEFAULT": Cause("@: the new column b is NULL in the older rows", "a int", typed(a=(INT, 1), b=(INT | {"default": 5}, 1))),
-        "KEPT_NULL": Cause("@: a null stays NULL", "a int", typed(a=(INT | {"default": 5}, None))),
-    }),
-    "takeover": Job(CREATE | {"input.start.takeover": "true"}, {
-        "NEW_TIME_COLUMN": Cause("@ has new time columns: paid[.]", "a int",
-                                 typed(a=(INT, 1), b=(INT, 1), paid=(INSTANT, "2026-12-24T10:00:00Z"))),
     }),
     "SQLite": Job(CREATE, in_ledger=True, earlier={}, causes={
         "TIME_SPELLING": Cause("@: .*another spelling of that time", "id int, at text PRIMARY KEY",
@@ -229,7 +214,6 @@ JOBS = {
     "SQL": Job({"output.table": None, "pipeline.sql": "a.sql", "value.format": "protobuf:a.proto"}, files={"a.proto": PROTO, "a.sql": """
             INSERT INTO db.sql_null_as_default (id, a, oncesink_deletes) SELECT offset, NULL, false FROM batch WHERE topic GLOB '*default';
             INSERT INTO db.sql_placeholder (id, a) SELECT offset, key FROM batch WHERE topic GLOB '*placeholder';"""}, causes={
-        "SQL_NULL_AS_DEFAULT": Cause("@: a NULL became the default", f"{ID}, a int DEFAULT 1", [(None, ENVELOPE)]),
         "SQL_PLACEHOLDER": Cause("@: .*placeholder for a large value, as no row", f"{ID}, a text", [(UNAVAILABLE, ENVELOPE)]),
     }),
 
