@@ -17,7 +17,7 @@ import time
 import pytest
 
 from changes import UNAVAILABLE
-from events import BIGINT, DOUBLE, INSTANT, INT, REAL, TEXT, Table, decimal, required, struct
+from events import INSTANT, INT, TEXT, Table, decimal, required, struct
 from job_status import LISTEN, address, get
 from manual import TOP
 from recover import recover
@@ -85,8 +85,8 @@ def retry_without_the_records(run):
 ID, ONE = "id int PRIMARY KEY", {"id": 1}
 LONG = "x" * 63
 CREATE = {"output.create.tables": "true", "output.create.columns": "true"}
-LISTS, MAILS = Table(v={"type": "array", "items": REAL}), Table(mail=required(TEXT))
-NARROW, WIDE = Table(v=INT), Table(v=BIGINT)
+MAILS = Table(mail=required(TEXT))
+NARROW = Table(v=INT)
 OLD = NARROW.event(1, 1)        # earlier in the source than all other events
 BINLOG = {"connector": "mysql", "file": "bin.01", "snapshot": "false"}
 AVRO = json.dumps([{"type": "record", "name": name, "fields": [{"name": "a", "type": kind}]} for name, kind in {
