@@ -76,7 +76,7 @@ SHARED = {
     "a recovery would then stop": 2, "both read the records between": 3,
     "with a new producer": 3, "the service manager": 3,
     "has no effect": 5, "should be below": 2, "the first batch of this new ledger": 2,
-    "has ..., which belongs to the value": 2, "U+0000": 2,
+    "has ..., which belongs to the value": 2,
 }
 
 # Sentences that tests look for, and that other programs or the tests themselves write.

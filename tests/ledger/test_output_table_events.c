@@ -115,25 +115,28 @@ static void a_repeated_change_of_a_key_is_warned_of(void **state)
 /* ---- stand-ins ---- */
 
 #define TEN                   "1,2,3,4,5,6,7,8,9,10"
-#define LONG_LIST             "[" TEN "," TEN "," TEN "," TEN "," TEN "," TEN "]"
+#define SIXTY                 TEN "," TEN "," TEN "," TEN "," TEN "," TEN
+#define HALF                  SIXTY "," SIXTY "," SIXTY "," SIXTY "," SIXTY
+#define LONG_LIST             "[" HALF "," HALF "]"
+#define ERASES                .query = "SELECT length(v) FROM t", .rows = "1261", .refused = "would erase a large"
 #define V_LIST(item)          "'fields':[{'field':'v','type':'array','items':" item "}]"
 #define LIST_IN(image, item)  "{'type':'struct','field':'" image "'," V_LIST(item) "}"
 #define LIST_OF(item)         LIST_IN("after", item)
 #define WITH_LIST(op, old, v) "1 " TYPED(LIST_OF("{'type':'float'}"), AT(1, op, old, "{'v':" v "}"))
 #define LISTS                 "(id INT PRIMARY KEY, v)"
 
-static void a_null_that_may_stand_for_a_large_value_is_warned_of(void **state)
+static void a_null_that_may_stand_for_a_large_value_is_refused(void **state)
 {
     (void)state;
     PLAY(LISTS, .records = {WITH_LIST("c", "null", LONG_LIST), WITH_LIST("u", "null", "null")},
-         .rows = "1|NULL", .warnings = {"REPLICA IDENTITY FULL"});
+         ERASES);
     PLAY(LISTS, .records = {WITH_LIST("c", "null", LONG_LIST), WITH_LIST("u", "{'v':[1]}", "null")},
          .rows = "1|NULL");
     /* The update has changed a column of the index that REPLICA IDENTITY names. */
     PLAY(LISTS,
          .records = {WITH_LIST("c", "null", LONG_LIST), WITH_LIST("u", "{'u':1,'v':null}", "null")},
-         .rows = "1|NULL", .warnings = {"REPLICA IDENTITY FULL"});
-    PLAY(LISTS, .records = {WITH_LIST("c", "null", "[1]"), WITH_LIST("u", "null", "null")},
+         ERASES);
+    PLAY(LISTS, .records = {WITH_LIST("c", "null", "[" HALF "]"), WITH_LIST("u", "null", "null")},
          .rows = "1|NULL");
     /* The insert of this change of a key is in another partition, so the row isn't moved. */
     PLAY(LISTS, .has_partitions = true,
@@ -141,7 +144,7 @@ static void a_null_that_may_stand_for_a_large_value_is_warned_of(void **state)
                      "1 " TYPED(
                          LIST_IN("before", "{'type':'float'}"),
                          AT(2, "d", "{'id':1,'v':null}", "null")) " __debezium.newkey={'id':2}"},
-         .rows = "", .warnings = {"REPLICA IDENTITY FULL"});
+         ERASES);
 }
 
 /* The placeholder's character codes, each as a decimal in base64. */
@@ -370,7 +373,7 @@ int main(void)
         cmocka_unit_test(repeated_events_without_a_key_are_warned_of),
         cmocka_unit_test(events_without_a_key_that_come_once_get_no_warning),
         cmocka_unit_test(a_repeated_change_of_a_key_is_warned_of),
-        cmocka_unit_test(a_null_that_may_stand_for_a_large_value_is_warned_of),
+        cmocka_unit_test(a_null_that_may_stand_for_a_large_value_is_refused),
         cmocka_unit_test(an_array_of_decimals_has_a_placeholder_too),
         cmocka_unit_test(a_key_column_whose_old_value_is_unknown_is_warned_of),
         cmocka_unit_test(an_update_after_the_key_has_lost_a_column_is_refused),

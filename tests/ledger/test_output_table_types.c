@@ -177,7 +177,7 @@ static void a_new_column_repeats_no_warning(void **state)
     (void)state;
     PLAY("(id INT PRIMARY KEY, a DEFAULT 1)", COLUMNS,
          .records = {"1 {'id':9,'a':null}", "2 {'id':9,'a':null,'b':'x'}"},
-         .rows = "1|1|NULL; 2|1|'x'", .warnings = {"default of the column a", "The key counts"});
+         .rows = "1|NULL|NULL; 2|NULL|'x'", .warnings = {"The key counts"});
 }
 
 static void a_table_of_the_users_text_gets_columns_and_goes_on_after_a_restart(void **state)

@@ -80,7 +80,6 @@ enum warning {
     WARN_MISSPELT_COLUMN,
     WARN_ONLY_KEY,
     WARN_FALSE_SCHEMA,
-    WARN_MISSING_FIELD,
     WARN_RESET_COLUMN,
 
     /* a row has another value */
@@ -104,7 +103,6 @@ enum warning {
     WARN_DROPPED_KEYS,
     WARN_DROPPED_HEADERS,
     WARN_DECIMAL_AS_TEXT,
-    WARN_REPLACED_NUL,
     WARN_NULL_IN_NEW_KEY,
     WARN_SIMILAR_TABLE,
     WARN_UNUSED_TABLE,

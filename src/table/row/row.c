@@ -60,14 +60,6 @@ bool row_refuse_table(struct row *row, const char *format, ...)
     return false;
 }
 
-void row_warn_of_reset(const struct table_def *def, struct column *column)
-{
-    warning_say(WARN_MISSING_FIELD, column->subject,
-                "%s: a record has no field for the column %s, so its row loses the value that it "
-                "had there. To keep such values, set output.table.upsert = merge",
-                def->name, column->name);
-}
-
 bool row_refuse_schema_id(struct row *row, const struct change_part *part, const char *name)
 {
     if (part->text.size <= 0 || part->text.at[0] != '\0') {

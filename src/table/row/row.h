@@ -122,8 +122,6 @@ bool row_refuse_table(struct row *row, const char *format, ...)
 /* True, and fills `fault`, if the "key" or "value" begins with a schema registry's id. */
 bool row_refuse_schema_id(struct row *row, const struct change_part *part, const char *name);
 
-void row_warn_of_reset(const struct table_def *def, struct column *column);
-
 /* Refuses a null that may_be_unchanged_toast, since it would erase a value of TOAST size. */
 void row_refuse_erasing(struct row *row, const char *column);
 

@@ -136,7 +136,7 @@ void target_begin_run(struct target *target);
 MUST_CHECK bool target_check_created(struct target *target, struct err *err);
 
 /* After the DDL has run: warns if column types were guessed, because Debezium's records had no
- * schema with their logical types. Also warns of a column that `misses_default`, of decimals
+ * schema with their logical types. Also warns of decimals
  * that compare as text, and of time columns after a takeover. */
 void target_warn_of_new_columns(const struct target *target, const struct dialect *dialect);
 

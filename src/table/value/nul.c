@@ -37,30 +37,21 @@ static bool column_refuses_escape(const struct column *column, struct bytes valu
     return column->is_list ? value.at[0] == '[' : column->kind == COLUMN_JSON;
 }
 
-static void nul_put_value(struct buffer *out, struct bytes value, const struct table_def *def,
-                          struct column *column)
+static void nul_put_value(struct buffer *out, struct bytes value, const struct column *column)
 {
     const bool refuses_escape = column_refuses_escape(column, value);
-    bool has_nul = false;
 
     while (value.size > 0) {
         const int64_t size = value.at[0] == '\\' && value.size > 1 ? 2 : 1;
 
         if (value_skip(&value, LINE_NUL) || (refuses_escape && value_skip(&value, LINE_JSON_NUL))) {
             buffer_put(out, REPLACEMENT, strlen(REPLACEMENT));
-            has_nul = true;
         } else if (value_skip(&value, LINE_JSON_BACKSLASH)) {
             buffer_put(out, LINE_JSON_BACKSLASH, strlen(LINE_JSON_BACKSLASH));
         } else {
             buffer_put(out, value.at, (size_t)size);
             value = (struct bytes){.at = value.at + size, .size = value.size - size};
         }
-    }
-    if (has_nul) {
-        warning_say(WARN_REPLACED_NUL, column->subject,
-                    "%s: the column %s gets U+FFFD in place of U+0000 (output.table.nul). A "
-                    "program that counts bytes, as PHP's unserialize does, must change it back",
-                    def->name, column->name);
     }
 }
 
@@ -92,7 +83,7 @@ static void nul_put_values(struct buffer *out, struct bytes *line, const struct 
 
         buffer_put(out, "\t", 1);
         if (column != NULL) {
-            nul_put_value(out, value, def, column);
+            nul_put_value(out, value, column);
         } else {
             buffer_put(out, value.at, (size_t)value.size);
         }

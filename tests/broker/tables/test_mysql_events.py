@@ -59,7 +59,6 @@ def test_replacing_nul_helps_the_batch_that_has_stopped_the_job(new_job, databas
     case.until_end()
     text = text.replace("\0", "\ufffd")
     assert database.rows("SELECT body, document ->> body, list[1], encode(bytes, 'hex') FROM t") == [(text, text, text, "0001")] * 2
-    assert case.service.log().count("the column body gets U+FFFD") == 1
 
 
 def test_nul_in_a_key_is_never_replaced(new_job):

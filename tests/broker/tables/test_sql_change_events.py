@@ -1,7 +1,6 @@
 """Change events that SQL writes to PostgreSQL."""
 
 import base64
-import re
 
 import pytest
 
