@@ -117,8 +117,8 @@ MUST_CHECK bool database_try(struct database *database, database_attempt *attemp
 /* For postgres_job.tables. The caller frees the text. */
 MUST_CHECK bool database_list_tables(struct database *database, char **json_out, struct err *err);
 
-/* Before a batch, once the columns are loaded. Names the job's tables in its row, and warns if
- * another job has already filled one with the records that come next. Does each only once. */
+/* Before a batch. Names the job's tables in its row. ERR_SETTINGS: another job has already filled
+ * one with the records that come next, and they would be there twice. Does each only once. */
 MUST_CHECK bool database_meet_other_jobs(struct database *database, struct err *err);
 
 /* ---- database_old_rows.c ---- */

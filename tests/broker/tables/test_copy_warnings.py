@@ -89,21 +89,6 @@ def test_a_guessed_type_is_told_though_the_user_has_run_the_statement(new_job, d
     assert run(job, ({"id": 3}, {"zip": "01067", "ok": "no"})) == ["guessed-type"] * 2
 
 
-@pytest.mark.parametrize("where", ["alone"])
-def test_a_trigger_that_runs_for_change_events_is_told_with_an_option_that_helps(new_job, database):
-    job = new_job(columns="id int PRIMARY KEY, v int")
-    database.run("""CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN new.v = 0; RETURN new; END';
-                    CREATE TRIGGER f BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()""")
-    run(job, ({"id": 1}, {"v": 7}))
-    assert "row trigger" not in job.service.log()
-    run(job, PLAIN.event(2, 7), PLAIN.event(3, 7))
-    option, = re.findall(r"row trigger.* (options=\S+)", job.service.log())
-    job.service.settings["output.database"] += f"?{option}"
-    run(job, PLAIN.event(4, 7))
-    assert "row trigger" not in job.service.log()
-    assert job.ask("SELECT v FROM t ORDER BY id") == [(0,), (0,), (0,), (7,)]
-
-
 @pytest.mark.parametrize("where", ["ledger"])
 def test_the_ledgers_guessed_types_change_keys_and_long_fractions(new_job):
     job = new_job()

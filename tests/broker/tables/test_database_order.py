@@ -163,17 +163,21 @@ def key_change(old, new, partitions=1, /, **after):
             (new, event("c", after={"id": new, **after}), parts(new, "oldkey", old))]
 
 
-def test_a_cascade_spares_the_children_that_came_after_it_and_is_warned_of(new_shop, database):
+@pytest.mark.parametrize("connector", ["postgresql", "other"])
+def test_a_cascade_spares_the_children_that_came_after_it(new_shop, database, connector):
     case = new_shop(["lines", "orders"], "ON DELETE CASCADE")
 
     def at(key, step):
-        return {"lsn": 10 * key + step, "sequence": f'["{10 * key}","{10 * key + step}"]'}
+        return {"connector": connector, "lsn": 10 * key + step, "sequence": f'["{10 * key}","{10 * key + step}"]'}
     send(case, "orders", [each for key in ORDERS for each in (
         (key, event("d", {"id": key}, **at(key, 1))), (key, None), (key, event("c", after={"id": key}, **at(key, 2))))])
     send(case, "lines", [(key, event("c", after={"id": key, "parent": key}, **at(key, 3))) for key in ORDERS])
+    if connector == "postgresql":       # it sends the children's deletes, so the cascade can only harm
+        case.until_end(78)
+        case.service.settings["output.database"] += "?" + re.search(r"options=\S+", case.service.log())[0]
     case.until_end()
     assert ids(database, case, "lines") == list(ORDERS)
-    assert case.service.log().count("session_replication_role%3Dreplica") == 1
+    assert ("cascades to" in case.service.log()) == (connector == "other")
 
 
 def test_events_find_their_rows_and_large_values(new_case, database):

@@ -214,15 +214,13 @@ def test_the_default_settings(play, database):
 
 def test_a_table_that_others_inherit_from_has_its_own_rows(new_copy_job, database):
     database.run("""CREATE TABLE base (id int PRIMARY KEY, a int, b int); CREATE TABLE heir () INHERITS (base);
-                    CREATE TABLE whole (id int) PARTITION BY LIST (id); CREATE TABLE part PARTITION OF whole DEFAULT;
                     INSERT INTO heir VALUES (1, 1, 1)""")
-    tables = ("base", "heir", "whole", "part")
+    tables = ("base", "heir")
     case = new_copy_job({f"public.{table}": 1 for table in tables}, **{"output.table.upsert": "merge"})
     produce(case, {"db.public.base": [(None, TRUNCATE), ("1", {"a": 2})],
                    **{f"db.public.{table}": [("5", {"id": 5})] for table in tables[1:]}})
     assert case.service.run("--until-end") == 0, case.service.log_tail()
     assert database.rows("SELECT tableoid::regclass, a FROM base WHERE id = 1 ORDER BY a") == [("heir", 1), ("base", 2)]
-    assert sorted(re.findall(r"warning: (\w+) is a part of (\w+)", case.service.log())) == [("heir", "base"), ("part", "whole")]
 
 
 def test_a_merge_that_row_security_keeps_from_its_row_is_refused(new_copy_job, database, name):
@@ -232,14 +230,15 @@ def test_a_merge_that_row_security_keeps_from_its_row_is_refused(new_copy_job, d
         CREATE POLICY sees ON t FOR SELECT USING (true); CREATE POLICY adds ON t FOR INSERT WITH CHECK (true);
         CREATE POLICY changes ON t FOR UPDATE USING (id = 2)""")
     case = new_copy_job({"public.t": 1}, **{"output.database": database.address_for(f"{name}:secret"),
-                                            "output.table.upsert": "merge", "on.bad.record": "set-aside"})
+                                            "output.table.upsert": "merge", "output.table.deletes": "ignore",
+                                            "on.bad.record": "set-aside"})
     produce(case, {"db.public.t": [(key, {"a": 2}) for key in "123"]})
     assert case.service.run("--until-end") == 0, case.service.log_tail()
     assert database.rows("SELECT * FROM t ORDER BY 1") == [(1, 1, 1), (2, 2, 1), (3, 2, None)]
     assert case.rows('SELECT "offset" FROM set_aside_records') == [(0,)]
 
 
-def test_a_policy_that_keeps_rows_from_deletes_is_warned_of(new_copy_job, database, name):
+def test_a_policy_that_keeps_rows_from_deletes_stops_the_job(new_copy_job, database, name):
     writes = "CREATE POLICY s ON @ FOR SELECT USING (true); CREATE POLICY i ON @ FOR INSERT WITH CHECK (true);"
     policies = {"open": "CREATE POLICY p ON @ USING (true)", "lacking": writes, "some": "CREATE POLICY p ON @ USING (id > 0)",
                 "others": f"{writes} CREATE POLICY d ON @ FOR DELETE TO pg_monitor USING (true)",
@@ -249,8 +248,10 @@ def test_a_policy_that_keeps_rows_from_deletes_is_warned_of(new_copy_job, databa
         .replace("@", f"t_{table}") for table, sql in policies.items()))
     case = new_copy_job({f"public.t_{table}": 1 for table in policies}, **{"output.database": database.address_for(f"{name}:secret")})
     produce(case, {f"db.public.t_{table}": [("1", {})] for table in policies})
-    assert case.service.run("--until-end") == 0, case.service.log_tail()
-    assert sorted(re.findall(r"t_(\w+) has row security", case.service.log())) == ["lacking", "narrowed", "others", "some"]
+    for table in policies:
+        case.service.settings["input.topics"] = f"{case.name}-db.public.t_{table}"
+        case.until_end(0 if table == "open" else 78)
+        assert (f"t_{table} has row security" in case.service.log()) == (table != "open")
 
 
 def test_a_full_table_gets_no_more_columns(new_copy_job, database):

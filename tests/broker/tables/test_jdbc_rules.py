@@ -141,15 +141,15 @@ def test_a_history_table_does_not_count_as_ignoring_deletes(new_job, capfd):
     assert "ignores deletes" not in capfd.readouterr().out
 
 
-def test_only_another_table_warns_not_another_way_to_name_it(new_job):
+def test_only_another_table_is_told_of_not_another_way_to_name_it(new_job):
     job = new_job("", CREATES | {"output.table": "{topic}"}, [(None, {"n": 1})])
     for change in {}, {"output.table": "{schema}.{table}"}, {"output.table": "{1}", "output.table.match": "(.*)"}:
         job.service.settings |= change
         job.until_end()
-        assert "lacks the records" not in job.service.log()
+        assert "moves no earlier rows" not in job.service.log()
     job.service.settings["output.table"] = "other_{1}"
     job.until_end(78)
-    assert "lacks the records" in job.service.log()
+    assert "moves no earlier rows" in job.service.log()
 
 
 def test_a_change_of_string_keys_is_noticed(new_job):
