@@ -13,7 +13,6 @@
 #include "job/core/resume.h"
 #include "job/core/topics_outputs.h"
 #include "ledger/ledger_audit.h"
-#include "table/def/warning.h"
 #include "table/target/target.h"
 
 #include <inttypes.h>
@@ -86,7 +85,7 @@ static bool reconfigure_note_tables(struct runtime *runtime, const char *name, s
 }
 
 /* No row is made again, so those of the earlier format stay as they are. */
-static bool reconfigure_warn_of_format(struct runtime *runtime, const char *name, struct err *err)
+static bool reconfigure_tell_of_format(struct runtime *runtime, const char *name, struct err *err)
 {
     const struct config *config = runtime->config;
     const char *plain = config_row_default(config_row(name));
@@ -100,8 +99,7 @@ static bool reconfigure_warn_of_format(struct runtime *runtime, const char *name
         strcmp(now, plain) != 0 && strcmp(now, FORMAT_STRING) != 0) {
         ok = ledger_inputs_load(runtime->ledger, &inputs, err);
         if (ok && reconfigure_moves_input(&inputs, NULL, config)) {
-            warning_say(
-                WARN_LATER_FORMAT, 0,
+            log_notice(
                 "%s is new, but the rows that are written stay undecoded. To decode their records, "
                 "fill a new table with another job.name. Or read the topics again, which %s. See "
                 "first: %s",
@@ -157,8 +155,8 @@ bool reconfigure_note_settings(struct job *job, bool ready, struct err *err)
     ok =
         reconfigure_note_tables(runtime, "output.database", err) &&
         reconfigure_note_tables(runtime, "output.table", err) &&
-        reconfigure_warn_of_format(runtime, "key.format", err) &&
-        reconfigure_warn_of_format(runtime, "value.format", err) &&
+        reconfigure_tell_of_format(runtime, "key.format", err) &&
+        reconfigure_tell_of_format(runtime, "value.format", err) &&
         runtime_commit_warnings(runtime, 0, err) && /* the next start sees no change */
 
         ledger_note_settings(runtime->ledger, settings, count, clock_wall_ms(&runtime->clock), err);

@@ -74,7 +74,6 @@ enum warning {
     WARN_MOVED_TOPIC,
 
     /* a row lacks a value */
-    WARN_LATER_FORMAT,
     WARN_NEW_FIELD,
     WARN_IMPOSSIBLE_COLUMN,
     WARN_MISSPELT_COLUMN,

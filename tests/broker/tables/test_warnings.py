@@ -91,7 +91,7 @@ OLD = NARROW.event(1, 1)        # earlier in the source than all other events
 BINLOG = {"connector": "mysql", "file": "bin.01", "snapshot": "false"}
 AVRO = json.dumps([{"type": "record", "name": name, "fields": [{"name": "a", "type": kind}]} for name, kind in {
     "Paid": "string", "Sent": "string"}.items()])
-PAID, SENT = b"\0\2x", b"\2\2x"
+PAID = b"\0\2x"
 PROTO = """syntax = "proto3";
 message Envelope { Row after = 1; Source source = 2; string op = 3; }
 message Row { int32 a = 1; }
@@ -196,8 +196,7 @@ JOBS = {
         "UNUSED_TABLE": Cause("is output.table = meant meant", None, []),
         "TABLE_WITHOUT_KEY": Cause("t is created with only the kafka_ columns", None, value(a=1)),
     }),
-    "Avro": Job(table(rules="append") | CREATE | {"value.format": "avro:a.avsc"}, files={"a.avsc": AVRO}, earlier={"value.format": None}, causes={
-        "LATER_FORMAT": Cause("value.format is new, but the rows", None, [], before=[(None, SENT)]),
+    "Avro": Job(table(rules="append") | CREATE | {"value.format": "avro:a.avsc"}, files={"a.avsc": AVRO}, causes={
         "DROPPED_HEADERS": Cause("@ doesn't get the records' headers", None, [(None, PAID, {"ce_type": "Paid"})]),
     }),
     "Avro that evolves": Job(table(rules="append") | CREATE | {"value.format": "avro:bytes.avsc"}, earlier={"value.format": "avro:string.avsc"}, files={
