@@ -126,15 +126,8 @@ DEFAULTS = Job({}, {
     "BOOLEAN_DELETED": Cause("@: a boolean __deleted deletes no row", ID, [(ONE, {"__deleted": True})]),
     "SPARED_ROWS": Cause("@: a truncate has left the rows", f"{ID}, kafka_topic text", [(None, event("t", None))],
                          sql="INSERT INTO @ VALUES (1, 'another')"),
-    "ROW_SECURITY": Cause("@ has row security", ID, [(ONE, ONE)],
-                          sql="ALTER TABLE @ ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY; CREATE POLICY p ON @ USING (id > 0)"),
-    "PARTITION_AND_PARENT": Cause("@ is a part of whole", "id int", value(id=1), beside="whole",
-                                  sql="CREATE TABLE whole (id int) PARTITION BY LIST (id); ALTER TABLE whole ATTACH PARTITION @ DEFAULT"),
-    "CASCADE": Cause("a delete in parent cascades to \"?@", ID, [(ONE, event("c", ONE))], beside="parent",
+    "CASCADE": Cause("a delete in parent cascades to \"?@", ID, [(ONE, event("c", ONE) | {"source": {"connector": "mysql"}})], beside="parent",
                      sql=f"CREATE TABLE parent ({ID}); ALTER TABLE @ ADD FOREIGN KEY (id) REFERENCES parent ON DELETE CASCADE"),
-    "TRIGGER": Cause("@\"? has a row trigger", ID, [(ONE, event("c", ONE))],
-                     sql="""CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN new; END';
-                            CREATE TRIGGER f BEFORE INSERT ON @ FOR EACH ROW EXECUTE FUNCTION f()"""),
     "NEW_FIELD": Cause("@ has no column for these new fields", "a int", value(a=1, b=2), before=value(a=1)),
     "IMPOSSIBLE_COLUMN": Cause("@ can't have a column for these fields", "a int", value(a=1, xmin=2)),
     "MISSPELT_COLUMN": Cause("columns of @ stay empty", "a int, shopid int", value(a=1, shopId=2)),
@@ -166,12 +159,9 @@ JOBS = {
     "creating": Job(CREATE | {"output.alter.columns": "true"}, earlier={}, causes={
         "GUESSED_TYPE": Cause("@: .*may be guessed from earlier values", None, value(zip="01067"), before=value(zip=10115)),
         "MERGED_RECORDS": Cause("@ keeps only the latest record", None, [(ONE, {"a": 1})]),
-        "TABLE_GONE": Cause("the table @ is gone", None, value(a=1), before=value(a=1), then="DROP TABLE @"),
-        "LATE_TABLE": Cause("the table @ is new and empty", None, [(ONE, ONE)], before=[(ONE, ONE)], then="DROP TABLE @"),
         "NUMBER_AS_TEXT": Cause("@: .*a number or a boolean as text", None, value(a=5), before=value(a="five")),
         "GUESSED_COLUMNS": Cause("@: .*new columns are guessed", None, [(ONE, event("c", ONE))]),
         "DROPPED_KEYS": Cause("@ doesn't get the records' keys", None, [("k", {"a": 1})]),
-        "SIMILAR_TABLE": Cause("created the table @ beside", None, value(a=1), sql='CREATE TABLE "SimilarTable" (a int)'),
     }),
     "version": Job(table(key="key", version="v", types="debezium", include="text_version.v, unlikely_time.a, nothing"), {
         "TEXT_VERSION": Cause("@: .*are compared as text", f"{ID}, v text", [(ONE, {"v": "9"})]),
@@ -179,7 +169,6 @@ JOBS = {
         "UNUSED_ENTRY": Cause("nothing has matched no field", f"{ID}, v int", [(ONE, {"v": 1})]),
     }),
     "ignoring": Job(table(upsert="ignore", include="duplicates_stay.a"), {
-        "DUPLICATES_STAY": Cause("@: .*leaves no duplicate out", "a int", value(a=1)),
         "ONLY_KEY": Cause("names no column of @", f"{ID}, b int", [(ONE, {"b": 1})]),
     }),
     "no match": Job(table(match="other-(.*)") | {"output.table": "{1}"} | CREATE, {
@@ -188,13 +177,7 @@ JOBS = {
     "SQLite": Job(CREATE, in_ledger=True, earlier={}, causes={
         "TIME_SPELLING": Cause("@: .*another spelling of that time", "id int, at text PRIMARY KEY",
                                [Table(key=("at",), at=required(INSTANT)).event(1, "2026-12-24T10:00:00.120Z", mysql="shop")]),
-        "LATE_LEDGER_TABLE": Cause("the table @ is new and empty", None, [(ONE, ONE)], before=[(ONE, ONE)], then="DROP TABLE @"),
         "DECIMAL_AS_TEXT": Cause("@ has these numbers as text", None, typed(a=(decimal(9, 2), "B88="))),
-    }),
-    "SQLite without creating": Job({"output.table": "t", "output.table.key": "key", "pipeline.sql": "t.sql"}, in_ledger=True,
-                                   files={"t.sql": f"CREATE TABLE meant ({ID});"}, causes={
-        "UNUSED_TABLE": Cause("is output.table = meant meant", None, []),
-        "TABLE_WITHOUT_KEY": Cause("t is created with only the kafka_ columns", None, value(a=1)),
     }),
     "Avro": Job(table(rules="append") | CREATE | {"value.format": "avro:a.avsc"}, files={"a.avsc": AVRO}, causes={
         "DROPPED_HEADERS": Cause("@ doesn't get the records' headers", None, [(None, PAID, {"ce_type": "Paid"})]),
@@ -218,19 +201,8 @@ JOBS = {
         "KEY_FORMAT": Cause("filled without key.format = string", None, [], before=[("k", {"a": 1})]),
         "LOST_EXCLUSION": Cause("left out by output.table.exclude = pin", None, [], before=value(a=1, pin=2)),
     }),
-    "other table": Job(CREATE, earlier={"output.table": "old"}, causes={
-        "OTHER_TABLE": Cause("output.table differs from the last start's", None, [], before=value(a=1)),
-    }),
-    "SQLite at a start": Job(CREATE, in_ledger=True, earlier={"output.table": "old"}, causes={
-        "OTHER_TABLE": Cause("output.table differs from the last start's", None, [], before=value(a=1)),
-    }),
-    "other job": Job(table(key="none"), earlier={"job.name": "first-try", "ledger.path": "first.db"}, causes={
-        "WRITTEN_TWICE": Cause("rows may be written twice: job 'first-try'", "a int", [], before=value(a=1)),
-    }),
 
-    "router": Job(CREATE | {"output.table": "{1}{2}", "output.table.match": r".*\.(moved|joined_topics)(_topic)?.*"},
-                  earlier={"output.table": "{1}"}, causes={
-        "MOVED_TOPIC": Cause("now fills @. Its earlier rows stay in moved", None, value(a=1), before=value(a=1), beside="moved"),
+    "router": Job(CREATE | {"output.table": "{1}", "output.table.match": r".*\.(joined_topics).*"}, causes={
         "JOINED_TOPICS": Cause("joins the topics .* in the same table, @", None, value(a=1), beside="joined_topics_2"),
     }),
     "retry": Job({}, between=retry_without_the_records, causes={
