@@ -174,18 +174,20 @@ run_it() {
     says '{"key":"1","payload":{"Name":"Ann"}}' 'name: missing; the record has Name'
 }
 
-@test "a table that stays empty says so once, and names the fields of the records" {
+@test "a field without a column is refused with its line, and an empty column is named once" {
     says() {
         printf '%s\n' "CREATE TABLE t (id INTEGER PRIMARY KEY, $1) STRICT;" >p.sql
         printf '{"key":"%s","payload":%s}\n\n' 1 "$2" 2 "$2" >sample
         run_it --try -X output.table=t
-        [ "$status" -eq 0 ]
-        [ "$(grep -c 'warning' <<<"$complaints")" -eq "$3" ]
+        [ "$status" -eq "$3" ]
+        [[ $complaints != *warning* ]]
     }
-    says 'fullname TEXT, city TEXT' '{"fullName":"Ann","city":"Rome"}' 1
-    [[ $complaints == *"no record has fields of these names: fullname. The records have: fullName, city."* ]]
-    says 'name TEXT, city TEXT' '{"data":{"name":"Ann"}}' 1
-    [[ $complaints == *"no record has fields of these names: name, city. The records have: data."* ]]
+    says 'fullname TEXT, city TEXT' '{"fullName":"Ann","city":"Rome"}' 77
+    [[ $complaints == *"set: output.table.rename = t.fullName:fullname" ]]
+    says 'name TEXT, city TEXT' '{"data":{"name":"Ann"}}' 77
+    [[ $complaints == *"set: output.table.exclude = t.data" ]]
+    says 'name TEXT, city TEXT' '{"data":null}' 0
+    [ "$(grep -c 'no record has fields of these names: name, city. The records have: data' <<<"$complaints")" -eq 1 ]
     says 'name TEXT, city TEXT' '{"name":"Ann"}' 0
     says 'name TEXT' '{"before":null,"after":{"name":"Ann"},"op":"c"}' 0
     says 'n INT' '{"n":null}' 0

@@ -118,15 +118,15 @@ static void two_fields_of_one_record_cannot_share_a_column(void **state)
     PLAY("(a_b)", SNAKE, .records = {"- {'aB':1,'a_b':2}"}, .rows = "",
          .refused = "meet in the column a_b");
     PLAY("(a_b)", SNAKE, SET(exclude, "aB"), .records = {"- {'aB':1,'a_b':2}"}, .rows = "2");
-    PLAY("(b)", SET(rename, "a:b"), .records = {"- {'a':1}", "- {'b':2}"}, .rows = "1; 2",
-         .warnings = {"mixes the field b"});
+    PLAY("(b)", SET(rename, "a:b"), .records = {"- {'b':2}"}, .rows = "",
+         .refused = "output.table.rename = a:b, b:b");
     PLAY("(b)", SET(rename, "a:b, b:b"), .is_one_batch = true,
          .records = {"- {'a':1}", "- {'b':2}"}, .rows = "1; 2");
-    PLAY("(a_b)", SNAKE, .records = {"- {'aB':1}", "- {'a_b':2}"}, .rows = "1; 2",
-         .warnings = {"mixes the field"});
+    PLAY("(a_b)", SNAKE, .is_one_batch = true, .records = {"- {'aB':1}", "- {'a_b':2}"}, .rows = "",
+         .refused = "output.table.rename = aB:a_b, a_b:a_b");
     PLAY("(b, kafka_key, kafka_raw)", SET(rename, "a:b"), .settings.rules = TABLE_RULES_APPEND,
          .settings.key = TABLE_KEY_NONE, .records = {"- {'a':1}", "- {'b':2}"},
-         .rows = "1|NULL|NULL; 2|NULL|'{'b':2}'", .warnings = {"mixes the field b"});
+         .rows = "1|NULL|NULL; 2|NULL|'{'b':2}'");
 }
 
 static void key_fields_are_the_key_of_a_created_table(void **state)
@@ -206,11 +206,11 @@ static void a_created_table_tells_of_keys_that_no_value_repeats(void **state)
     PLAY(NULL, CREATES, .records = {"'x' {'a':{'id':'x'}}"}, .rows = "'{'id':'x'}'");
 }
 
-static void a_table_that_include_leaves_with_its_key_warns(void **state)
+static void a_table_that_include_leaves_with_its_key_is_refused(void **state)
 {
     (void)state;
-    PLAY("(id INT PRIMARY KEY, a)", SET(include, "users.a"), .records = {"1 {'a':1}", "2 {'a':2}"},
-         .rows = "1|NULL; 2|NULL", .warnings = {"gets only its key", "matched no field"});
+    PLAY("(id INT PRIMARY KEY, a)", SET(include, "users.a"), .records = {"1 {'a':1}"}, .rows = "",
+         .refused = "output.table.include = users.a, t.id");
     PLAY("(id INT PRIMARY KEY, a)", SET(include, "t.id"), .records = {"1 {'id':1,'a':1}"},
          .rows = "1|NULL");
 }
@@ -218,18 +218,15 @@ static void a_table_that_include_leaves_with_its_key_warns(void **state)
 static void fields_that_differ_in_case_get_a_rename_that_works(void **state)
 {
     (void)state;
-    PLAY(NULL, CREATES, .records = {"- {'b':1,'B':2}"}, .rows = "1",
-         .warnings = {"output.table.rename = b:b,B:B_2\n"});
-    PLAY("(b)", CREATES, SET(rename, "b:b,B:B_2"), .records = {"- {'b':1,'B':2}", "- {'b':3}"},
+    PLAY(NULL, CREATES, .records = {"- {'b':1,'B':2}"}, .rows = "",
+         .refused = "output.table.rename = t.b:b, t.B:B_2");
+    PLAY("(b)", CREATES, SET(rename, "t.b:b, t.B:B_2"), .records = {"- {'b':1,'B':2}", "- {'b':3}"},
          .rows = "1|2; 3|NULL");
 }
 
 static void a_dropped_field_or_a_changed_value_warns(void **state)
 {
     (void)state;
-    PLAY("(x)", .records = {"- {'x':0}", "- {'schema':'v1','payload':{'x':1}}"}, .rows = "0; 1",
-         .warnings = {"A column schema keeps it"});
-    PLAY("(x, schema)", .records = {"- {'schema':'v1','payload':{'x':1}}"}, .rows = "1|'v1'");
     PLAY("(id INT PRIMARY KEY)", .records = {"1 {'__deleted':true}"}, .rows = "1",
          .warnings = {"deletes no row"});
     PLAY("(a ANY, b ANY, c ANY) STRICT", .records = {"- {'a':1e400,'b':1e-400,'c':0e5}"},
@@ -255,7 +252,7 @@ int main(void)
         cmocka_unit_test(an_excluded_field_gives_no_sign_of_drift),
         cmocka_unit_test(a_key_that_merges_rows_or_replaces_a_field_warns),
         cmocka_unit_test(a_created_table_tells_of_keys_that_no_value_repeats),
-        cmocka_unit_test(a_table_that_include_leaves_with_its_key_warns),
+        cmocka_unit_test(a_table_that_include_leaves_with_its_key_is_refused),
         cmocka_unit_test(a_dropped_field_or_a_changed_value_warns),
         cmocka_unit_test(fields_that_differ_in_case_get_a_rename_that_works),
     };

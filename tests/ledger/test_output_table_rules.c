@@ -31,7 +31,8 @@ static void auto_warns_if_updates_and_deletes_become_new_rows(void **state)
     (void)state;
     PLAY("(a)", .records = {EVENTS}, .rows = "NULL; 1; 2", .warnings = {"became a new row"});
     PLAY("(a)", .settings.key = TABLE_KEY_NONE, .records = {EVENTS}, .rows = "NULL; 1; 2");
-    PLAY("(op TEXT NOT NULL)", .records = {EVENTS}, .rows = "'c'; 'd'; 'u'");
+    PLAY("(op TEXT NOT NULL)", .settings.exclude = "a", .records = {EVENTS},
+         .rows = "'c'; 'd'; 'u'");
 }
 
 static void key_finds_the_unique_index_of_the_keys_fields(void **state)

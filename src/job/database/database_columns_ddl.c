@@ -183,9 +183,16 @@ bool database_columns_create(const struct database_columns *columns, struct err 
     const struct targets *targets = output_table_targets(columns->pipeline->table);
 
     assert(targets != NULL);
+    if (targets->must_reread) {
+        postgres_tables_invalidate(columns->tables);
+    }
     for (size_t i = 0; i < targets->count; i++) {
         struct target *target = targets->items[i];
 
+        if (target->unplaced.topic != NULL && !target->needs_ddl &&
+            !database_columns_load_target(columns, target, err)) {
+            return target_blame(target, err);
+        }
         if (target->needs_ddl && target_needs_creating(target) &&
             !columns_create_for(columns, target, err)) {
             return target_blame(target, err);

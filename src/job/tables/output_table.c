@@ -346,6 +346,10 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     if (fits && table_run->run->later != NULL) {
         fits = table_run_judge_retried(table_run, change, at);
     }
+    fits = fits && target_fields_note(table_run->targets, target, change, row);
+    if (fits && target->unplaced.topic != NULL) {
+        return true; /* the run will fail */
+    }
     if (fits && !table_run_write(table_run, target, record, err)) {
         return false;
     }
@@ -512,6 +516,19 @@ bool table_run_take_some(struct table_run *table_run, size_t count_max, struct e
     return ok;
 }
 
+/* A definition from PostgreSQL may be a second old, and lack a column that has just been added. So
+ * the first such run ends as for DDL, which reads the catalog again. */
+static bool table_run_check_fields(struct table_run *table_run, struct err *err)
+{
+    struct targets *targets = table_run->targets;
+    const struct target *target = targets_find_unplaced(targets);
+
+    targets->must_reread = target != NULL && !targets->must_reread && table_run->sqlite == NULL &&
+                           !batch_run_is_sample(table_run->run);
+    table_run->needs_ddl = targets->must_reread;
+    return target == NULL || targets->must_reread || target_refuse_fields(targets, target, err);
+}
+
 /* Ends the run after its last record. */
 static enum run_outcome table_run_end(struct table_run *table_run, struct batch_run *run)
 {
@@ -567,6 +584,7 @@ bool output_table_run(struct output_table *table, struct batch_run *run, struct 
     } else if (ok) {
         ok = table_run_take_some(table->run, SIZE_MAX, err);
     }
+    ok = ok && (table->run->needs_ddl || table_run_check_fields(table->run, err));
     if (ok) {
         run->outcome = table_run_end(table->run, run);
     }

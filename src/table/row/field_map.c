@@ -407,8 +407,27 @@ bool field_map_includes_nothing(const struct field_map *map)
 
 /* ---- a record ---- */
 
-/* Only the fields of one record stop the job. So `rename` can follow a field that the source has
- * renamed, and a restart changes no verdict. */
+/* Fields of different records meet in one column. That is right if the source has renamed one. */
+static bool field_map_refuse_mixing(const struct field_map *map, const struct mapped_field *field,
+                                    struct err *err)
+{
+    const struct mapped_field *rival = field_map_rival(map, field, NULL);
+    const char *old = map->config->table.rename;
+    struct buffer line = {0};
+
+    strbuf_add(&line, "%s", old != NULL ? old : "");
+    if (rival != NULL && !rival->is_in_rename) {
+        strbuf_list(&line, ", ", "%s:%s", rival->name, rival->column_name);
+    }
+    strbuf_list(&line, ", ", "%s:%s", field->name, field->column_name);
+    err_set(err, ERR_DECISION, 0,
+            "%s: the mapping mixes the field %.100s with another one in the column %s. Rename it "
+            "to another column, or if both mean the same, set: output.table.rename = %s",
+            map->def->name, field->name, field->column_name, strbuf_text(&line));
+    buffer_deinit(&line);
+    return err_about(err, map->scope.topic);
+}
+
 static bool field_map_check_names(struct field_map *map, yyjson_val *object, struct err *err)
 {
     yyjson_obj_iter names = yyjson_obj_iter_with(object);
@@ -432,13 +451,10 @@ static bool field_map_check_names(struct field_map *map, yyjson_val *object, str
                 "'%s' has the field %.100s. Spell the entry as topic and records do",
                 field->misspelt, map->scope.topic, field->name);
         }
-        if ((field->is_displaced || field->shares_column) && !field->is_in_rename &&
-            field->column != NULL) {
-            warning_say(
-                WARN_MIXED_FIELDS, field->column->subject,
-                "%s: the mapping mixes the field %.100s with another one in the column %s. "
-                "In output.table.rename, give it another column, or this one if that is meant",
-                map->def->name, field->name, field->column_name);
+        /* With --append, kafka_raw keeps the record of a displaced field. */
+        if (field->column != NULL && !field->is_in_rename &&
+            (field->is_displaced ? !map->def->is_appended : field->shares_column)) {
+            return field_map_refuse_mixing(map, field, err);
         }
     }
     return true;

@@ -92,7 +92,8 @@ struct targets {
     uint64_t mapping_id;                  /* as stored_mapping_id */
     bool hides_moves;                     /* as stored_mapping_hides_moves */
     bool needs_ranks;                     /* a definition has changed */
-    bool has_mysql; /* some topic is from MySQL or MariaDB, and the log has said so */
+    bool must_reread; /* the catalog, before fields without a column are refused */
+    bool has_mysql;   /* some topic is from MySQL or MariaDB, and the log has said so */
 
     /* For targets_warn_of_entries. */
     size_t read_topics;
@@ -167,8 +168,12 @@ bool target_may_be_envelope(struct yyjson_val *value);
 bool target_fields_note(const struct targets *targets, struct target *target, struct change *change,
                         struct row *row);
 
-/* After a run's last record. ERR_DECISION, about one topic: a value would be lost. */
-MUST_CHECK bool targets_check_fields(const struct targets *targets, struct err *err);
+/* After a run's last record: the first target that would lose a value; NULL = there is none. */
+const struct target *targets_find_unplaced(const struct targets *targets);
+
+/* For that target: ERR_DECISION, about one topic. Returns false. */
+MUST_CHECK bool target_refuse_fields(const struct targets *targets, const struct target *target,
+                                     struct err *err);
 
 void unplaced_fields_deinit(struct unplaced_fields *fields);
 

@@ -1,6 +1,6 @@
 /* Each field has a column, or the settings name it as left out.
  *
- *     each row ─► target_fields_note      after the last one ─► targets_check_fields
+ *     each row ─► target_fields_note      after the last one ─► target_refuse_fields
  *
  * The refusal waits for the end of the run. So one line of settings covers all fields of the batch,
  * and a table that is narrow on purpose stops only once. */
@@ -289,11 +289,12 @@ static void advice_add_columns(struct buffer *advice, const struct target *targe
     }
     strbuf_add(advice, "To keep them, %s",
                def->form & FORM_KEEPS_ENVELOPE ? "" : "set output.create.columns = true, or ");
-    if (ddl_has_columns(&fields->ddl)) {
+    /* A table of pipeline.sql gets its columns there. */
+    if (ddl_has_columns(&fields->ddl) && (!def->dialect->is_ledger || def->may_replace_columns)) {
         statement = ddl_statement(&fields->ddl, def, def->name, def->dialect);
     }
     if (statement == NULL || strlen(statement) > STATEMENT_BYTES_MAX) {
-        strbuf_add(advice, "add their columns");
+        strbuf_add(advice, "add their columns to the table's definition");
     } else {
         strbuf_add(advice, "%srun: %s", def->dialect->is_ledger ? "stop the job and " : "",
                    statement);
@@ -301,8 +302,8 @@ static void advice_add_columns(struct buffer *advice, const struct target *targe
     free(statement);
 }
 
-static bool target_refuse_fields(const struct targets *targets, const struct target *target,
-                                 struct err *err)
+bool target_refuse_fields(const struct targets *targets, const struct target *target,
+                          struct err *err)
 {
     const struct table_def *def = target->def;
     const struct unplaced_fields *fields = &target->unplaced;
@@ -335,12 +336,12 @@ static bool target_refuse_fields(const struct targets *targets, const struct tar
     return err_about(err, fields->topic);
 }
 
-bool targets_check_fields(const struct targets *targets, struct err *err)
+const struct target *targets_find_unplaced(const struct targets *targets)
 {
     for (size_t i = 0; i < targets->count; i++) {
         if (targets->items[i]->unplaced.topic != NULL) {
-            return target_refuse_fields(targets, targets->items[i], err);
+            return targets->items[i];
         }
     }
-    return true;
+    return NULL;
 }

@@ -206,5 +206,5 @@ def test_a_field_without_a_column_is_named_when_its_first_value_comes(new_table)
     """Records with the names of the first one take a shorter way."""
     case = new_table("a int")
     case.feed((None, {"a": 1, "x": None}), (None, {"a": 2, "x": 3}))
-    case.until_end()
-    assert "which are left out: x." in case.service.log()
+    case.until_end(77)
+    assert "no column for these fields: x." in case.service.log()

@@ -29,7 +29,8 @@ class Story:
             "output.database": database.address, "output.create.topics": "true", "recovery.settle.ms": 200,
             **({} if sql else {"output.table": "t"}), **settings})
         self.service, self.run = self.case.service, self.case.until_end
-        self.case.feed(*((str(value), {"a": value, "b": "new"}) for value in values))
+        other = "b" if "b text" in table else "__op"     # which needs no column
+        self.case.feed(*((str(value), {"a": value, other: "new"}) for value in values))
 
     def die(self, moment):
         assert self.service.run("--until-end", failpoint=f"{moment}:kill") == -9, self.service.log_tail()
@@ -92,7 +93,7 @@ def test_a_retried_row_is_written_once_through_kills(new_story, database, sql, m
         story.die(moment)
     story.run()
     assert (story.table(), story.aside(), len(story.case.read("error"))) == ([1, 10], ["11"], 3)
-    database.run(f"{MEND}; ALTER TABLE t ADD b text")
+    database.run(f"{MEND}; ALTER TABLE t ADD __op text")
     story.do("retry")
     story.run()
     assert database.rows("SELECT * FROM t ORDER BY a") == [(1, None), (10, None), (11, None if sql else "new")]
@@ -105,7 +106,7 @@ def test_after_a_restart_the_record_is_read_again_or_else_the_row_is_kept(new_st
     story.lose_input(1)
     story.run()
     assert story.case.rows("SELECT offset FROM set_aside_records") == [(0,), (2,)]
-    database.run(f"{MEND}; ALTER TABLE t ADD b text")
+    database.run(f"{MEND}; ALTER TABLE t ADD __op text")
     story.do("retry")
     story.run()
     assert database.rows("SELECT * FROM t ORDER BY a") == [(1, None), (10, None), (11, "new")]

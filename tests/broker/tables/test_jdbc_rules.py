@@ -44,7 +44,7 @@ RULES = {
                     "(1,Oslo,false) (1,Oslo,true)", "(,,true) (,,true) (1,Oslo,false)"),
     "omitted": Rule("id int PRIMARY KEY, n int DEFAULT 9, tier int", UPSERTS,
                     [typed(id=1, n=5, tier=7), typed(id=1)], "(1,,3)", "(1,5,7)"),
-    "surplus": Rule("id int PRIMARY KEY, card int", UPSERTS, [typed(id=1, n=5, card=4)], "(1,)", "(1,4)"),
+    "surplus": Rule("id int PRIMARY KEY, card int", UPSERTS | {"output.table.exclude": "n, tier"}, [typed(id=1, n=5, card=4)], "(1,)", "(1,4)"),
     "coordinates": Rule("__connect_partition int, __connect_offset bigint, n int", INSERTS,
                         [(None, {"n": 5}), (None, {"n": 6})], "(0,0,5) (0,1,6)", "(,,5) (,,6)"),
 }
@@ -164,17 +164,16 @@ def test_a_change_of_string_keys_is_noticed(new_job):
 @pytest.mark.parametrize("columns, settings, wanted", [
     pytest.param("", CREATES, "(1,6,true)", id="new table"),
     pytest.param("id int PRIMARY KEY, n int", CREATES, "(1,6,true)", id="new column"),
-    pytest.param("id int PRIMARY KEY, n int", {}, "(1,6)", id="no column"),
+    pytest.param("id int PRIMARY KEY, n int", {}, "", id="no column"),
     pytest.param("", CREATES | {"output.table.include": "id, n"}, "(1,6)", id="not included"),
     pytest.param("", CREATES | {"output.table.exclude": "__deleted"}, "(1,6)", id="excluded"),
 ])
 def test_a_flat_records_deleted_is_an_ordinary_field(new_job, database, columns, settings, wanted):
     job = new_job(columns, UPSERTS | JDBC | settings, [({"id": 1}, {"id": 1, "n": 6, "__deleted": "true"}),
                                                        ({"id": 2}, {"id": 2, "n": 7}), ({"id": 2}, None)])
-    job.until_end()
+    job.until_end(0 if settings else 77)
     assert rows(database) == wanted
-    warnings = [line for line in job.service.log().splitlines() if "warn" in line and "left out: __deleted" in line]
-    assert bool(warnings) == (not settings)
+    assert ("no column for these fields: __deleted" in job.service.log()) == (not settings)
 
 
 def test_older_rows_get_the_default_of_a_new_column(new_job, database):

@@ -52,7 +52,7 @@ def test_what_doesnt_fit_the_table_is_a_bad_record(new_case):
 
 def test_a_start_says_what_a_table_lacks(new_case):
     old = "CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT)"
-    case = new_case({"in": 1}, sql=old, **{"output.table": "t"})
+    case = new_case({"in": 1}, sql=old, **{"output.table": "t", "output.table.exclude": "city"})
     case.feed(("1", {"name": "Ann", "city": "Rome"}), ("2", {"name": "Bob", "city": "Oslo"}))
     case.until_end()
     (case.service.folder / "pipeline.sql").write_text(old.replace(")", ", city TEXT)"))
