@@ -51,9 +51,9 @@ MUST_CHECK bool database_run_ddl(struct job *job, struct err *err);
  * and the outbox has a dead letter for each row that the database has refused. */
 MUST_CHECK bool database_deliver(struct job *job, struct err *err);
 
-/* Before the batch of an earlier process is delivered. If its rows were made for other columns, or
- * with another mapping, it is taken back, and the job is idle.
- * ERR_DECISION: it can't be, and would lose values. Accepts a job without a database. */
+/* Before the batch of an earlier process is delivered. If its rows were made with another mapping,
+ * it is taken back where that is possible, and the job is idle. Accepts a job without a
+ * database. */
 MUST_CHECK bool database_take_back_outdated(struct job *job, struct err *err);
 
 /* After a batch has failed with `err`. True: the database had refused it, and it is taken back, so

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "job/stage/pipeline.h"
 #include "ledger/ledger_database.h"
+#include "table/target/target_begin.h"
 #include "table/value/nul.h"
 
 #include <assert.h>
@@ -101,6 +102,20 @@ static bool batch_tables_init(struct batch_tables *tables, struct database *data
     return ok;
 }
 
+/* Only the table's topics must pause for the error. Returns false. */
+static bool database_blame_table(const struct database *database, const struct rows_table *rows,
+                                 struct err *err)
+{
+    const struct targets *targets = output_table_targets(database->job->pipeline->table);
+
+    for (size_t i = 0; targets != NULL && err->topic[0] == '\0' && i < targets->count; i++) {
+        if (strcmp(targets->items[i]->name, rows->name) == 0) {
+            return target_blame(targets->items[i], err);
+        }
+    }
+    return false;
+}
+
 /* A retry must not stop the job for good. So its rows are refused again if their table is gone, or
  * no longer has their columns. So are those of another mapping: they may have a field that is
  * excluded now, or delete a row that should stay. */
@@ -136,10 +151,10 @@ static bool database_write_table(struct database *database, const struct postgre
     /* These rows were made for the table as it was. A member can make them again. */
     if (err->kind == ERR_SETTINGS && !database->is_shared) {
         err->kind = ERR_DECISION;
-        err_wrap(err, "batch %" PRId64 " is staged, and needs its table as it was",
+        err_wrap(err, "batch %" PRId64 " needs its table as it was",
                  database->job->active.plan.number);
     }
-    return false;
+    return database_blame_table(database, table->rows, err);
 }
 
 /* The tables after one that fails have been sent in vain. So fewer are sent next: as many as were
@@ -151,6 +166,9 @@ static bool database_write_tables(struct database *database, struct database_ref
     bool ok = batch_tables_init(&tables, database, refused, err);
     size_t size = tables.count;
 
+    for (size_t i = 0; ok && i < tables.count; i++) {
+        ok = database_check_staged(database, &tables.items[i], err);
+    }
     for (size_t at = 0; ok;) {
         bool is_last = size >= tables.count - at;
         size_t count = is_last ? tables.count - at : size;

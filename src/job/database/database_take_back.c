@@ -140,14 +140,6 @@ static bool take_back(struct job *job, const char *cause, struct err *err)
     return true;
 }
 
-static bool take_back_refuse(const struct job *job, const char *obstacle, struct err *err)
-{
-    return err_wrap(err,
-                    "batch %" PRId64 " stays staged, as %s. New settings or SQL can't change its "
-                    "rows",
-                    job->active.plan.number, obstacle);
-}
-
 /* The lock waits for a COMMIT that has had no answer (D1, one transaction). */
 static bool take_back_ask_database(struct database *database, void *is_lacking_out, struct err *err)
 {
@@ -164,12 +156,12 @@ static bool take_back_ask_database(struct database *database, void *is_lacking_o
     return postgres_run(database->postgres, mem_text("ROLLBACK"), err);
 }
 
-static bool take_back_try(struct job *job, database_attempt *attempt, void *arg, struct err *err)
+static bool take_back_is_lacking(struct job *job, bool *is_out, struct err *err)
 {
     const struct patience patience = loop_patience(&job->runtime.loop, -1);
 
     postgres_wait_with(job->database->postgres, patience);
-    return database_keep_trying(job->database, attempt, arg, &patience, err);
+    return database_keep_trying(job->database, take_back_ask_database, is_out, &patience, err);
 }
 
 static bool take_back_has_rows(const struct job *job)
@@ -181,13 +173,17 @@ static bool take_back_has_rows(const struct job *job)
 
 /* ---- rows that are outdated ---- */
 
-/* ERR_DECISION: the rows of output.table would lose a column's values. */
-static bool staged_check_columns(const struct rows_table *rows, const struct table_def *def,
-                                 struct err *err)
+bool database_check_staged(struct database *database, const struct postgres_rows *table,
+                           struct err *err)
 {
-    /* The last one is ROWS_DELETES. */
-    for (size_t i = 0; def != NULL && rows->roles != NULL && i + 1 < rows->column_count; i++) {
-        if (table_def_column(def, rows->columns[i], strlen(rows->columns[i]), i) == NULL) {
+    const struct rows_table *rows = table->rows;
+
+    if (table->def == NULL || rows->roles == NULL || database->job->active.plan.range_count == 0) {
+        return true;
+    }
+    for (size_t i = 0; i + 1 < rows->column_count; i++) { /* the last one is ROWS_DELETES */
+        if (table_def_column(table->def, rows->columns[i], strlen(rows->columns[i]), i) == NULL) {
+            database->has_lost_column = true;
             return err_set(err, ERR_DECISION, 0,
                            "the batch needs its table as it was: give %s its column \"%s\" back",
                            rows->name, rows->columns[i]);
@@ -196,73 +192,47 @@ static bool staged_check_columns(const struct rows_table *rows, const struct tab
     return true;
 }
 
-/* *why_out gets the error of staged_check_columns, if there is one. */
-static bool staged_check_tables(struct database *database, void *why_out, struct err *err)
-{
-    const struct rows *rows = &database->job->active.outbox.rows;
-    bool ok = database_reach(database, err);
-    bool fits = true;
-
-    for (size_t i = 0; ok && fits && i < rows->table_count; i++) {
-        struct table_def *def = NULL;
-
-        ok = rows->tables[i].count == 0 ||
-             postgres_tables_find(&database->tables, database->postgres, rows->tables[i].name, &def,
-                                  err);
-        fits = !ok || staged_check_columns(&rows->tables[i], def, why_out);
-    }
-    return ok;
-}
-
 bool database_take_back_outdated(struct job *job, struct err *err)
 {
     const struct rows *rows = &job->active.outbox.rows;
     const struct targets *targets;
-    struct err lost = {.kind = ERR_NONE};
     const char *obstacle = NULL;
     bool is_other = false;
     bool is_lacking = false;
 
-    if (!take_back_has_rows(job) || job->pipeline->table == NULL ||
-        job->active.plan.range_count == 0) {
+    if (!take_back_has_rows(job) || job->pipeline->table == NULL) {
         return true;
     }
     targets = output_table_targets(job->pipeline->table);
     for (size_t i = 0; i < rows->table_count; i++) {
         is_other |= rows->tables[i].count > 0 && rows->tables[i].mapping_id != targets->mapping_id;
     }
-    if (!take_back_try(job, staged_check_tables, &lost, err) ||
-        ((is_other || lost.kind != ERR_NONE) &&
-         !take_back_try(job, take_back_ask_database, &is_lacking, err)) ||
+    if ((is_other && !take_back_is_lacking(job, &is_lacking, err)) ||
         (is_lacking && !staged_find_obstacle(job, true, &obstacle, err))) {
         return false;
     }
-    if (is_lacking && obstacle == NULL) {
-        return take_back(job, "its rows were made for other columns or settings", err);
-    }
-    if (is_lacking && lost.kind != ERR_NONE) {
-        *err = lost;
-        return take_back_refuse(job, obstacle, err);
-    }
-    return true;
+    return !is_lacking || obstacle != NULL ||
+           take_back(job, "its rows were made with another mapping", err);
 }
 
 /* ---- rows that are refused ---- */
 
 bool database_take_back(struct job *job, struct err *err)
 {
-    const bool may_fit = job->active.recovered;
     const struct err why = *err;
     const char *obstacle = NULL;
     bool is_lacking = false;
+    bool may_fit;
     bool is_wanted;
 
     if (!take_back_has_rows(job) || (why.kind != ERR_DECISION && why.kind != ERR_SETTINGS)) {
         return false;
     }
+    may_fit = job->active.recovered || job->database->has_lost_column;
+    job->database->has_lost_column = false;
     is_wanted = may_fit || stage_pause_is_possible(job, &why);
     records_deinit(&job->active.records); /* they are read again */
-    if (!take_back_try(job, take_back_ask_database, &is_lacking, err) || !is_lacking) {
+    if (!take_back_is_lacking(job, &is_lacking, err) || !is_lacking) {
         *err = why;
         return false;
     }
@@ -271,7 +241,10 @@ bool database_take_back(struct job *job, struct err *err)
     }
     *err = why;
     if (obstacle != NULL) {
-        return take_back_refuse(job, obstacle, err);
+        return err_wrap(err,
+                        "batch %" PRId64 " stays staged, as %s. New settings or SQL can't change "
+                        "its rows",
+                        job->active.plan.number, obstacle);
     }
     return is_wanted && take_back(job, "the database refuses it", err) &&
            (may_fit || stage_pause(job, &why));

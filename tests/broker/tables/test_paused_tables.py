@@ -88,16 +88,17 @@ def test_a_paused_topic_is_tried_ever_less_often_and_resumes_by_itself(new_copy,
 
 def test_faults_of_whole_tables_pause_their_topics(new_copy, database):
     database.run('CREATE TABLE good (a int); CREATE TABLE odd (a int, oncesink_deletes text); CREATE TABLE shut (a int);'
-                 'REVOKE INSERT ON shut FROM current_user')
+                 'CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM nowhere(); END $$;'
+                 'CREATE TRIGGER f BEFORE INSERT ON shut FOR EACH ROW EXECUTE FUNCTION f()')
     tables = ["good", "missing", "odd", "shut"]
     case = new_copy(*tables)
     feed(case, tables, [1])
     case.service.start()
     assert "rename that column" in await_pause(case, "odd")
-    assert "permission denied" in await_pause(case, "shut")
+    assert "nowhere" in await_pause(case, "shut")
     statement = await_pause(case, "missing").partition("The records ask for: ")[2]
     database.await_rows("TABLE good", [(1,)])
-    database.run(f"{statement}; ALTER TABLE odd DROP oncesink_deletes; GRANT INSERT ON shut TO current_user")
+    database.run(f"{statement}; ALTER TABLE odd DROP oncesink_deletes; DROP TRIGGER f ON shut")
     case.service.signal(signal.SIGHUP)
     for table in tables:
         database.await_rows(f"SELECT a FROM {table}", [(1,)])
@@ -225,6 +226,20 @@ def test_staged_rows_follow_a_renamed_column(new_copy, database, moment):
     assert database.rows("SELECT id, b FROM t") == [(1, 1)] and len(case.read("error")) == 2
     assert case.rows("SELECT count(*), (SELECT total_set_aside FROM oncesink_ledger) FROM set_aside_records") == [(2, 2)]
     assert recover("verify", case.service.ledger).code == 0
+
+
+def test_a_column_that_is_renamed_while_its_rows_wait_loses_no_value(new_copy, database):
+    database.run("CREATE TABLE t (id int, a int)")
+    case = new_copy("t", **{"output.create.columns": "true"})
+    case.service.start()
+    case.feed((None, {"id": 1, "a": 1}), topic="t")
+    database.await_rows("TABLE t", [(1, 1)])
+    with database.holding("UPDATE oncesink_job SET batch = batch", then="ALTER TABLE t RENAME a TO b"):
+        case.feed((None, {"id": 2, "a": 2}), topic="t")
+        wait_until(case.service.in_doubt)
+    database.await_rows("SELECT to_jsonb(t) -> 'a' FROM t WHERE id = 2", [(2,)])
+    case.service.stop()
+    assert TAKEN_BACK in case.service.log()
 
 
 def test_staged_rows_are_kept_if_the_input_has_lost_their_records(new_copy, database):
