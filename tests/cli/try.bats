@@ -19,6 +19,17 @@ run_it() {
     complaints=$(<complaints)
 }
 
+@test "a hash refuses the reference to a file as its secret" {
+    echo '{"payload":"a"}' >sample
+    echo "INSERT INTO output (value) SELECT sha256('\${file:pepper}' || value) FROM batch" >p.sql
+    run_it --try
+    [ "$status" -eq 78 ]
+    [[ $complaints == *"p.sql:1: SQL doesn't fill in"* ]]
+    sed -i "s/{file/' || '{file/" p.sql
+    run_it --try
+    [ "$status" -eq 0 ]
+}
+
 @test "each recipe gives the answer beside it" {
     recipes=0
     for recipe in "$root"/src/man/examples/*.sql; do

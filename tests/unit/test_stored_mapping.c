@@ -1,4 +1,5 @@
 /* The stored text of a mapping, and which other mapping may take its place. */
+#include "config/config_table.h"
 #include "table/target/stored_mapping.h"
 
 #include "support_stderr.h"
@@ -159,16 +160,21 @@ static void a_table_with_kafka_raw_keeps_its_rules(void **state)
     assert_true(may_change(append, DEFAULTS, ORDERS("old_kafka_raw"), NULL));
 }
 
-static void a_lost_exclusion_and_another_key_format_give_a_warning(void **state)
+static void a_lost_exclusion_is_refused_and_another_key_format_warns(void **state)
 {
     const struct config *excluding = MAPPING(.exclude = TEXT("card"));
     struct config *strings = DEFAULTS;
+    struct config *none = DEFAULTS;
 
     (void)state;
     strings->key_format = TEXT("string");
     assert_true(may_change(DEFAULTS, excluding, ORDERS("a"), NULL));
-    assert_true(may_change(excluding, DEFAULTS, ORDERS("a"), "output.table.exclude = card"));
-    assert_true(may_change(MAPPING(.include = TEXT("a")), DEFAULTS, ORDERS("a"), "include = a"));
+    none->given = mem_array(CONFIG_ROW_COUNT, sizeof(*none->given));
+    assert_false(may_change(excluding, none, ORDERS("a"), "output.table.exclude = card"));
+    assert_false(may_change(MAPPING(.include = TEXT("a")), none, ORDERS("a"), "include = a"));
+    config_row_given(none, config_row("output.table.exclude"))->origin = TEXT("-X");
+    assert_true(may_change(excluding, none, ORDERS("a"), NULL));
+    free(none->given);
     assert_true(may_change(strings, DEFAULTS, ORDERS("a"), "with key.format = string"));
     assert_true(may_change(DEFAULTS, strings, ORDERS("a"), "without key.format = string"));
 }
@@ -188,7 +194,7 @@ int main(void)
                                         stderr_tear_down),
         cmocka_unit_test_setup_teardown(a_table_with_kafka_raw_keeps_its_rules, stderr_set_up,
                                         stderr_tear_down),
-        cmocka_unit_test_setup_teardown(a_lost_exclusion_and_another_key_format_give_a_warning,
+        cmocka_unit_test_setup_teardown(a_lost_exclusion_is_refused_and_another_key_format_warns,
                                         stderr_set_up, stderr_tear_down),
     };
 

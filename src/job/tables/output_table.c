@@ -14,6 +14,7 @@
 #include "config/config_list.h"
 #include "table/ddl/append.h"
 #include "table/def/table_form.h"
+#include "table/row/exclusion.h"
 #include "table/row/headers.h"
 #include "table/row/jdbc.h"
 #include "table/row/later_events.h"
@@ -80,12 +81,16 @@ bool table_run_make_row(struct table_run *table_run, struct change *change, size
 void table_run_read(const struct table_run *table_run, struct change *change, size_t record)
 {
     const struct topic_target *topic = table_run_topic(table_run, record);
+    struct records *records = table_run->run->records;
 
     if (topic->target->def != NULL) {
         topic->target->def->map = topic->map;
     }
-    change_read(change, target_schemas(topic->target), table_run->run->batch,
-                table_run->run->records, record);
+    change_read(change, target_schemas(topic->target), table_run->run->batch, records, record);
+    if (topic->map != NULL && exclusion_cut(topic->map, change, records, &records->items[record])) {
+        change_deinit(change);
+        change_read(change, target_schemas(topic->target), table_run->run->batch, records, record);
+    }
     if (table_run->targets->config->table.rules == TABLE_RULES_JDBC) {
         jdbc_rewrite_delete(change, topic->target->def, &table_run->targets->config->table);
     }
@@ -307,7 +312,8 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     bool is_usual = target->def != NULL && row_match_usual(row, target->def, change);
     bool fits;
 
-    if (!is_usual && !target_takes_form(target, settings, change, row)) {
+    if ((!is_usual && !target_takes_form(target, settings, change, row)) ||
+        (topic->map != NULL && !exclusion_check(topic->map, change, &topic->drift.source, row))) {
         return table_run_set_aside(table_run, record, row->fault, err);
     }
     if (target->def != NULL && settings->types == TABLE_TYPES_DEBEZIUM) {

@@ -206,11 +206,6 @@ bool output_table_open(const struct config *config, struct ledger *ledger, struc
         output_table_close(table);
         return false;
     }
-    if (config->on_bad_record != ON_BAD_RECORD_STOP &&
-        (config->table.exclude != NULL || config->table.include != NULL)) {
-        log_notice("a record that is set aside keeps its excluded fields, in the job's own tables "
-                   "and in any dead letter");
-    }
     *table_out = table;
     return true;
 }

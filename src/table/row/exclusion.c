@@ -416,7 +416,7 @@ static bool format_is_plain(const char *text)
 {
     struct config_format format;
 
-    return config_format_read(text, &format) && format.kind == FORMAT_PLAIN;
+    return text == NULL || (config_format_read(text, &format) && format.kind == FORMAT_PLAIN);
 }
 
 struct input_record exclusion_withhold(struct field_map *map, const struct change *change,

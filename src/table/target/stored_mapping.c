@@ -374,21 +374,20 @@ static bool moves_check_table(struct moves *moves, const struct target *old,
 }
 
 /* An exclusion may keep a secret out, and is easily forgotten on a command line. */
-static void stored_warn_of_exclusions(const struct table_settings *settings, const char *stored)
+static bool stored_check_exclusion(const struct config *config, const char *name, const char *list,
+                                   const char *stored, struct err *err)
 {
-    char *exclude = stored_value(stored, "output.table.exclude = ");
-    char *include = stored_value(stored, "output.table.include = ");
-    char *lost = config_mapping_lost_entry(exclude, settings->exclude);
+    char *beginning = mem_print("%s = ", name);
+    char *old = stored_value(stored, beginning);
+    bool ok = old == NULL || list != NULL || config_row_is_set(config, name) ||
+              err_set(err, ERR_SETTINGS, 0,
+                      "the job has left fields out so far, but %s isn't set now. If the tables may "
+                      "get all fields, give that setting an empty value. Otherwise set %s%s",
+                      name, beginning, old);
 
-    if (lost != NULL || (include != NULL && settings->include == NULL)) {
-        warning_say(WARN_LOST_EXCLUSION, 0,
-                    "the tables may now get fields that were left out by output.table.%s = %s. If "
-                    "that isn't meant, set it again, and erase their values",
-                    lost != NULL ? "exclude" : "include", lost != NULL ? exclude : include);
-    }
-    free(lost);
-    free(include);
-    free(exclude);
+    free(old);
+    free(beginning);
+    return ok;
 }
 
 /* Most keys have one form either way, and the catalog can't tell whether all have. */
@@ -435,7 +434,10 @@ bool stored_mapping_check_moves(const struct targets *targets, const char *store
                           .now = targets->config,
                           .targets = targets,
                           .old_targets = old_targets};
-    bool ok = true;
+    bool ok = stored_check_exclusion(moves.now, "output.table.exclude", moves.now->table.exclude,
+                                     stored, err) &&
+              stored_check_exclusion(moves.now, "output.table.include", moves.now->table.include,
+                                     stored, err);
 
     for (size_t i = 0; ok && i < targets->topic_count; i++) {
         moves.topic = targets->topics[i]->topic;
@@ -452,7 +454,6 @@ bool stored_mapping_check_moves(const struct targets *targets, const char *store
                                     "the statements above and start again, or take the change back",
                                     err));
     if (ok) {
-        stored_warn_of_exclusions(&targets->config->table, stored);
         stored_warn_of_keys(targets->config, stored);
     }
     strlist_deinit(&moves.statements);

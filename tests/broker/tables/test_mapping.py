@@ -48,7 +48,6 @@ def test_the_column_of_an_excluded_field_stays_also_in_a_retry(new_job, database
     job = new_job({**shared, "on.bad.record": "set-aside", "output.create.topics": "true"}, names="snake", include="aB")
     job.feed(*[({"Id": n}, {"aB": 3 * n, "card": "secret"}) for n in (1, 2, 3)], ({"Id": 4}, None), ({"Id": 4}, {"aB": 1}))
     job.until_end()
-    assert "keeps its excluded fields" in job.service.log()
     database.run("ALTER TABLE t DROP CONSTRAINT small")
     subprocess.run([program("oncesink-recover"), "retry", "--yes", job.service.file], check=True, timeout=60)
     job.until_end()

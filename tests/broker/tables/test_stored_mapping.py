@@ -218,12 +218,16 @@ def test_a_member_with_another_mapping_stops(new_case, database, tmp_path):
 
 
 @pytest.mark.parametrize(("where", "name"), [("ledger", EXCLUDE), ("alone", "output.table.include")])
-def test_a_start_that_forgets_an_exclusion_warns(new_case, database, where, name):
+def test_a_start_that_forgets_an_exclusion_is_refused(new_case, database, where, name):
     copy = Copy(new_case, database, where, **{name: "zip"})
     copy.feed(1, "Ada")
-    assert "were left out" not in copy.run()
+    copy.run()
     del copy.settings[name]
-    assert f"were left out by {name} = zip" in copy.run()
+    copy.feed(2, "Bea")
+    assert f"Otherwise set {name} = zip" in copy.run(78) and len(copy.rows("SELECT * FROM t")) == 1
+    copy.settings[name] = ""
+    copy.run()
+    assert copy.rows('SELECT "firstName", zip FROM t WHERE id = 2') == [("Bea", "z")]
 
 
 def test_another_database_or_table_warns_and_audit_tells_of_it(new_case, database):
