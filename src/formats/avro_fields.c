@@ -104,6 +104,8 @@ static void avro_describe(struct field_build *build, struct field_type *type,
     type->is_masked = from->logical_type.is_masked;
     type->shows_masks = from->logical_type.shows_masks;
     type->has_unusable_scale = from->logical_type.has_unusable_scale;
+    type->is_structured = from->logical_type.is_structured;
+    type->is_unknown = from->logical_type.is_unknown;
     type->labels = mem_text(from->logical_type.labels);
     if (from->logical_type.kind != FIELD_ANY) {
         type->kind = from->logical_type.kind;

@@ -6,11 +6,11 @@
 #include <string.h>
 #include <yyjson.h>
 
-#define CONNECT  "org.apache.kafka.connect.data."
-#define DEBEZIUM "io.debezium."
+#define CONNECT    "org.apache.kafka.connect.data."
+#define DEBEZIUM   "io.debezium."
+#define STRUCTURED DEBEZIUM "time.Structured"
 
-/* Names that aren't here, such as Debezium's Year, Enum and EnumSet, mean what their base type
- * says. */
+/* FIELD_ANY: the name means what its base type says. */
 static const struct {
     const char *name;
     enum field_kind kind;
@@ -43,6 +43,23 @@ static const struct {
     {DEBEZIUM "data.geometry.Point", FIELD_POINT, 0},
     {DEBEZIUM "data.geometry.Geometry", FIELD_GEOMETRY, 0},
     {DEBEZIUM "data.geometry.Geography", FIELD_GEOMETRY, 0},
+    {STRUCTURED "Date", FIELD_DATE, 0},
+    {STRUCTURED "Time", FIELD_TIME, 6},
+    {STRUCTURED "ZonedTime", FIELD_ZONED_TIME, 6},
+    {STRUCTURED "Timestamp", FIELD_TIMESTAMP, 6},
+    {STRUCTURED "ZonedTimestamp", FIELD_INSTANT, 6},
+    {STRUCTURED "Duration", FIELD_DURATION, 6},
+    {DEBEZIUM "time.Year", FIELD_ANY, 0},
+    {DEBEZIUM "data.Enum", FIELD_ANY, 0},
+    {DEBEZIUM "data.EnumSet", FIELD_ANY, 0},
+    {DEBEZIUM "data.Ltree", FIELD_ANY, 0},
+    {DEBEZIUM "data.Tsvector", FIELD_ANY, 0},
+    {DEBEZIUM "data.DoubleVector", FIELD_ANY, 0},
+    {DEBEZIUM "data.FloatVector", FIELD_ANY, 0},
+    {DEBEZIUM "data.SparseVector", FIELD_ANY, 0},
+    {DEBEZIUM "data.SparseDoubleVector", FIELD_ANY, 0},
+    {DEBEZIUM "data.geometry.Circle", FIELD_ANY, 0},
+    {DEBEZIUM "data.geometry.Line", FIELD_ANY, 0},
 };
 
 static const struct {
@@ -140,6 +157,11 @@ void field_type_make_decimal(struct field_type *type, const char *scale, const c
     }
 }
 
+static bool name_begins(const char *name, const char *beginning)
+{
+    return name != NULL && strncmp(name, beginning, strlen(beginning)) == 0;
+}
+
 void field_type_set_logical(struct field_type *type, const char *name, yyjson_val *parameters)
 {
     const char *labels = field_text(parameters, "allowed");
@@ -162,8 +184,14 @@ void field_type_set_logical(struct field_type *type, const char *name, yyjson_va
         at++;
     }
     if (at == sizeof(LOGICAL_TYPES) / sizeof(LOGICAL_TYPES[0])) {
+        type->is_unknown =
+            name_begins(name, DEBEZIUM "time.") || name_begins(name, DEBEZIUM "data.");
         return;
     }
+    if (LOGICAL_TYPES[at].kind == FIELD_ANY) {
+        return;
+    }
+    type->is_structured = name_begins(name, STRUCTURED);
     if (LOGICAL_TYPES[at].kind == FIELD_DECIMAL) {
         field_type_make_decimal(type, field_text(parameters, "scale"),
                                 field_text(parameters, "connect.decimal.precision"));

@@ -229,10 +229,10 @@ static void a_dropped_field_or_a_changed_value_warns(void **state)
     (void)state;
     PLAY("(id INT PRIMARY KEY)", .records = {"1 {'__deleted':true}"}, .rows = "1",
          .warnings = {"deletes no row"});
-    PLAY("(a ANY, b ANY, c ANY) STRICT", .records = {"- {'a':1e400,'b':1e-400,'c':0e5}"},
-         .query = "SELECT count(*) FROM t", .rows = "1", .warnings = {"1e400", "1e-400"});
+    PLAY("(a ANY, b ANY, c ANY) STRICT", CREATES, .records = {"- {'a':1e400,'b':1e-400,'c':0e5}"},
+         .rows = "'1e400'|'1e-400'|0.0");
     PLAY("(a TEXT, b TEXT)", CREATES, .records = {"- {'a':5,'b':true}"}, .query = "SELECT a FROM t",
-         .rows = "'5'", .warnings = {"a stores a number", "b stores a number"});
+         .rows = "'5'");
 }
 
 int main(void)

@@ -132,8 +132,7 @@ static void a_table_that_is_made_later_gets_todays_rules(void **state)
 {
     (void)state;
     PLAY(NULL, OLDER, .settings.create_tables = true,
-         .records = {"{'id':'x'} " INSERT("{'id':'x'}")}, .rows = "'x'",
-         .warnings = {"are guessed"});
+         .records = {"{'id':'x'} " INSERT("{'id':'x'}")}, .rows = "'x'");
 }
 
 static void the_corrections_hold_for_a_table_of_0_2_too(void **state)

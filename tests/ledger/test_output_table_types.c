@@ -78,8 +78,41 @@ static void without_a_schema_the_columns_tell_debeziums_types(void **state)
     PLAY(SOURCES, .settings.types = TABLE_TYPES_DEBEZIUM, .records = {BARE},
          .rows = "-26588.24|'2026-12-24'|'2026-12-24T13:45:00.123456'|'2026-12-24T13:45:00.123'|"
                  "'13:45:00.123456'|x0001ff");
-    PLAY(SOURCES, .records = {BARE, BARE}, .query = "SELECT DISTINCT price, day FROM t",
-         .rows = "1234|20811", .warnings = {"may be a decimal in base64"});
+    PLAY(SOURCES, .records = {BARE}, .rows = "", .refused = "set: output.table.types = debezium");
+    PLAY("(price DECIMAL(30,2))", .settings.types = TABLE_TYPES_DEBEZIUM,
+         .records = {"- {'price':'AQIDBAUGBwgJ'}"}, .rows = "", .refused = "would round");
+}
+
+static void an_entry_gives_a_field_its_type(void **state)
+{
+    (void)state;
+    PLAY(NULL, .settings.create_tables = true,
+         .settings.type_list = "at:timestamp, t.at:unix-seconds, total:decimal, other.n:date",
+         .records = {"- {'at':1780315200.5,'total':'12.50','n':1}", "- {'at':'0','total':9,'n':2}"},
+         .rows = "'1970-01-01T00:00:00.000000Z'|9|2; '2026-06-01T12:00:00.500000Z'|12.5|1");
+    PLAY("(at TEXT PRIMARY KEY, n)", .settings.type_list = "at:unix-seconds",
+         .records = {"{'at':60} {'n':1}"}, .rows = "'60'|1");
+}
+
+#define ODD "- " TYPED("{'field':'a','type':'int64','name':'io.debezium.time.PicoTime'}", "{'a':5}")
+
+static void an_unknown_type_of_debezium_needs_an_entry(void **state)
+{
+    (void)state;
+    PLAY("(a INTEGER)", .records = {ODD}, .rows = "", .refused = "doesn't know this type");
+    PLAY("(a INTEGER)", .settings.type_list = "a:long", .records = {ODD}, .rows = "5");
+}
+
+static void a_number_that_no_double_has_stays_a_text(void **state)
+{
+    (void)state;
+    PLAY(NULL, .settings.create_tables = true,
+         .records = {"- " TYPED(CENTS_FIELD("a"), "{'a':'B88='}"),
+                     "- " TYPED(CENTS_FIELD("a"), "{'a':'IAAAAAAAAQ=='}")},
+         .rows = "19.99; '90071992547409.93'");
+    PLAY(NULL, .settings.create_tables = true,
+         .records = {"- {'a':0.30000000000000004}", "- {'a':90071992547409.93}"},
+         .query = "SELECT typeof(a) FROM t", .rows = "'real'; 'text'");
 }
 
 static void sql_gets_typed_keys_and_values(void **state)
@@ -122,7 +155,8 @@ static void a_created_column_has_the_first_type_and_takes_all_its_values(void **
     PLAY(NULL, .settings.create_tables = true,
          .records = {"- " TYPED(FIELD("a", "string"), "{'a':'abcd'}"),
                      "- " TYPED(FIELD("a", "bytes"), "{'a':'AAAA'}")},
-         .rows = "'AAAA'; 'abcd'", .warnings = {"gets them in base64"});
+         .is_one_by_one = true, .rows = "'abcd'",
+         .refused = "the field has bytes, and the column is for text");
     PLAY(NULL, .settings.create_tables = true,
          .records = {"- " TYPED(FIELD("a", "double"), "{'a':1.5}"),
                      "- " TYPED(FIELD("a", "double"), "{'a':'NaN'}")},
@@ -134,12 +168,12 @@ static void a_table_is_created_by_the_schema_with_the_keys_fields_as_its_key(voi
     (void)state;
     PLAY(NULL, TABLES, .records = {ORDER}, .query = CREATED,
          .rows =
-             "'id'|'INTEGER'|1; 'price'|'TEXT'|0; 'ok'|'INTEGER'|0; 'kg'|'ANY'|0; 'raw'|'BLOB'|0",
-         .warnings = {"only the latest record", "numbers as text"});
-    PLAY(NULL, TABLES, .records = {"{'id':1} -", ORDER, ORDER}, .rows = "7|'19.99'|1|1.5|NULL",
-         .warnings = {"only the latest record", "numbers as text"});
+             "'id'|'INTEGER'|1; 'price'|'ANY'|0; 'ok'|'INTEGER'|0; 'kg'|'ANY'|0; 'raw'|'BLOB'|0",
+         .warnings = {"only the latest record"});
+    PLAY(NULL, TABLES, .records = {"{'id':1} -", ORDER, ORDER}, .rows = "7|19.99|1|1.5|NULL",
+         .warnings = {"only the latest record"});
     PLAY(NULL, TABLES, .settings.key = TABLE_KEY_NONE, .records = {ORDER, ORDER},
-         .query = "SELECT id FROM t", .rows = "7; 7", .warnings = {"numbers as text"});
+         .query = "SELECT id FROM t", .rows = "7; 7");
 }
 
 static void without_a_schema_it_is_created_by_the_first_batch(void **state)
@@ -152,7 +186,10 @@ static void without_a_schema_it_is_created_by_the_first_batch(void **state)
     PLAY(NULL, TABLES, .settings.key = TABLE_KEY_KEY, .records = {"k {'n':1}", "k {'n':2}"},
          .rows = "2|'k'");
     PLAY(NULL, TABLES, .records = {"- " INSERT("{'day':20811}"), "- " INSERT("{'day':20812}")},
-         .rows = "20811; 20812", .warnings = {"those of the new columns are guessed"});
+         .rows = "20811; 20812");
+    PLAY(NULL, TABLES,
+         .records = {"- {'op':'c','before':null,'after':{'day':1},'source':{'connector':'mysql'}}"},
+         .rows = "no such table: t", .refused = "day: Debezium's records have no schema");
     PLAY(NULL, TABLES, .records = {"k [1]"}, .rows = "no such table: t",
          .refused = "of which a table could be created");
 }
@@ -200,6 +237,9 @@ int main(void)
         cmocka_unit_test(a_typed_key_finds_its_row),
         cmocka_unit_test(a_value_that_is_not_of_its_type_is_a_bad_record),
         cmocka_unit_test(without_a_schema_the_columns_tell_debeziums_types),
+        cmocka_unit_test(an_entry_gives_a_field_its_type),
+        cmocka_unit_test(an_unknown_type_of_debezium_needs_an_entry),
+        cmocka_unit_test(a_number_that_no_double_has_stays_a_text),
         cmocka_unit_test(sql_gets_typed_keys_and_values),
         cmocka_unit_test(a_created_column_has_the_first_type_and_takes_all_its_values),
         cmocka_unit_test(a_table_is_created_by_the_schema_with_the_keys_fields_as_its_key),

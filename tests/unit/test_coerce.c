@@ -59,7 +59,19 @@ static void a_whole_number_is_a_time_in_milliseconds(void **state)
     assert_becomes("timestamp with time zone", "1500", "1970-01-01T00:00:01.500Z");
     assert_becomes("timestamp(3) without time zone", "-1", "1969-12-31T23:59:59.999Z");
     assert_becomes("timestamp with time zone", "2026-03-01", "2026-03-01");
-    assert_becomes("timestamp with time zone", "1700000000000000", "1700000000000000");
+    assert_becomes("timestamp with time zone", "1700000000000000",
+                   "1700000000000000 (unit unknown)");
+    assert_becomes("timestamp with time zone", "1700000000", "1700000000 (unit unknown)");
+    assert_becomes("interval", "5", "5 (unit unknown)");
+}
+
+static void an_offset_and_a_signed_year_keep_their_meaning(void **state)
+{
+    (void)state;
+    assert_becomes("timestamp without time zone", "2026-06-01T01:00:00.5+02:00",
+                   "2026-05-31T23:00:00.500Z");
+    assert_becomes("timestamp with time zone", "+10000-01-01T04:59:59Z", "10000-01-01T04:59:59Z");
+    assert_becomes("date", "-0001-01-01", "0002-01-01 BC");
 }
 
 static void a_text_that_is_a_day_is_no_number(void **state)
@@ -104,6 +116,7 @@ int main(void)
         cmocka_unit_test(most_values_stay),
         cmocka_unit_test(a_whole_number_loses_its_fraction),
         cmocka_unit_test(a_whole_number_is_a_time_in_milliseconds),
+        cmocka_unit_test(an_offset_and_a_signed_year_keep_their_meaning),
         cmocka_unit_test(a_text_that_is_a_day_is_no_number),
         cmocka_unit_test(only_exact_base64_is_decoded),
         cmocka_unit_test(a_list_becomes_an_array),

@@ -121,6 +121,19 @@ static bool table_run_set_aside(struct table_run *table_run, size_t record, cons
 
 /* ---- missing tables and columns ---- */
 
+/* Refuses the table, since Debezium's records don't tell the type of a new column. */
+static bool table_run_refuse_guess(struct table_run *table_run, const struct target *target,
+                                   size_t record, struct err *err)
+{
+    (void)row_refuse_table(
+        &table_run->row,
+        "%s: %s: Debezium's records have no schema with its types, so the job creates no column "
+        "for them. Create the table or the column with the source's types, and add the word "
+        "debezium to output.table.types. Or let the connector write JSON with schemas, or Avro",
+        target->name, target->ddl.untyped);
+    return table_run_set_aside(table_run, record, table_run->row.fault, err);
+}
+
 /* After row_make, with output.create.columns: notes a new column for each field that has none. */
 static void table_run_note_extras(struct table_run *table_run, const struct topic_target *topic,
                                   const struct change *change)
@@ -184,6 +197,9 @@ static bool table_run_note_missing(struct table_run *table_run, struct target *t
         return err_about(err, table_run_topic(table_run, record)->topic);
     }
     missing = ddl_add_change(&target->ddl, dialect, map, &config->table, change);
+    if (target->ddl.untyped != NULL) {
+        return table_run_refuse_guess(table_run, target, record, err);
+    }
     if (ddl_has_columns(&target->ddl) || !config->table.create_tables) {
         table_run->needs_ddl = target->needs_ddl = true;
         return true;
@@ -345,6 +361,9 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
         table_run->needs_ddl = target->needs_ddl = true;
     }
     table_run_note_extras(table_run, topic, change);
+    if (target->ddl.untyped != NULL && settings->create_columns) {
+        return table_run_refuse_guess(table_run, target, record, err);
+    }
     if (table_run->needs_ddl) {
         return true;
     }

@@ -215,6 +215,15 @@ static struct ddl_column *ddl_find(struct ddl *ddl, const char *text, size_t siz
     return &ddl->columns[ddl->count++];
 }
 
+/* Without a schema, Debezium's times look like numbers, and its decimals like texts. An event that
+ * names no connector is another producer's. */
+static bool change_hides_types(const struct change *change, const struct change_part *part)
+{
+    return change->has_lost_types ||
+           (change->is_debezium && part->type == NULL && change->row.type == NULL &&
+            (change->event == NULL || change_connector_name(change).size > 0));
+}
+
 static struct ddl_column *ddl_add(struct ddl *ddl, const struct dialect *dialect,
                                   struct field_map *map, const struct change *change,
                                   const struct change_part *part, yyjson_val *name)
@@ -223,12 +232,17 @@ static struct ddl_column *ddl_add(struct ddl *ddl, const struct dialect *dialect
     struct ddl_column *column = ddl_find(ddl, text, strlen(text), dialect);
 
     if (column != NULL) {
+        struct field field = {.json = yyjson_obj_iter_get_val(name),
+                              .type = field_type_member(part->type, change_json_name(name))};
+        const struct field_type *given = cell_given_type(field_map_types(map), text, field.type);
+
+        if (given != NULL && (given->kind == FIELD_JSON || !yyjson_is_arr(field.json))) {
+            field.type = given;
+        } else if (!ddl->is_appended && ddl->untyped == NULL && change_hides_types(change, part)) {
+            ddl->untyped = column->name;
+        }
         ddl->is_of_mysql |= change_connector(change) != CONNECTOR_OTHER;
-        ddl->has_lost_types |=
-            change->has_lost_types || (change->is_debezium && change->row.type == NULL);
-        column_learn(ddl, column, change,
-                     (struct field){.json = yyjson_obj_iter_get_val(name),
-                                    .type = field_type_member(part->type, change_json_name(name))});
+        column_learn(ddl, column, change, field);
     }
     return column;
 }
@@ -512,7 +526,10 @@ static char *ddl_column_type(struct ddl_column column, const struct table_def *d
                              const struct dialect *dialect)
 {
     if (dialect->is_ledger && def != NULL && !def->columns[0].is_strict) {
-        if (def->is_appended && column.is_guessed) {
+        const bool is_decimal =
+            column.kind == FIELD_DECIMAL || column.kind == FIELD_VARIABLE_DECIMAL;
+
+        if (column.is_guessed ? def->is_appended : is_decimal && !column.is_list) {
             return mem_text("");
         }
         column.is_mixed = false;
@@ -525,8 +542,7 @@ char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const ch
                     const struct dialect *dialect)
 {
     bool is_partition = def != NULL && def->root_name != def->name;
-    bool pads_times =
-        dialect->is_ledger && ddl->is_of_mysql && !ddl->has_lost_types && !ddl->is_appended;
+    bool pads_times = dialect->is_ledger && ddl->is_of_mysql && !ddl->is_appended;
     struct buffer list = {0};
     struct buffer key = {0};
     char *statement;

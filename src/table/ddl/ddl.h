@@ -20,7 +20,7 @@ struct ddl {
     bool has_record;     /* the key was taken from a record already */
     bool is_for_columns; /* the table exists: ALTER TABLE */
     bool is_appended;    /* output.table.rules = append */
-    bool has_lost_types; /* a record of Debezium's came without its logical types */
+    const char *untyped; /* a column whose field Debezium sends without its type; NULL = none */
     bool is_of_mysql;    /* a record is from MySQL or MariaDB */
 };
 

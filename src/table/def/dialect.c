@@ -141,8 +141,8 @@ static void sqlite_read_type(struct column *column)
 /* ---- the types of new columns ---- */
 
 /* A numeric gets no precision, so that it still fits when the source's column is widened. SQLite
- * has no decimals: TEXT keeps all digits, and sum() can read it. Floats get ANY, because SQLite's
- * REAL can't store NaN. */
+ * has no decimals: ANY takes a number, or a text if no double has all digits. Floats get ANY,
+ * because SQLite's REAL can't store NaN. */
 static const struct {
     const char *postgres, *sqlite;
 } TYPES[] = {
@@ -158,8 +158,8 @@ static const struct {
     [FIELD_LIST] = {"jsonb", "TEXT"},
     [FIELD_MAP] = {"jsonb", "TEXT"},
     [FIELD_STRUCT] = {"jsonb", "TEXT"},
-    [FIELD_DECIMAL] = {"numeric", "TEXT"},
-    [FIELD_VARIABLE_DECIMAL] = {"numeric", "TEXT"},
+    [FIELD_DECIMAL] = {"numeric", "ANY"},
+    [FIELD_VARIABLE_DECIMAL] = {"numeric", "ANY"},
     [FIELD_DATE] = {"date", "TEXT"},
     [FIELD_TIME] = {"time without time zone", "TEXT"},
     [FIELD_TIMESTAMP] = {"timestamp without time zone", "TEXT"},
@@ -187,6 +187,11 @@ static char *sqlite_type_for(const struct ddl_column *column)
     /* A guessed type may be wrong for later values. ANY takes all, and keeps numbers as numbers. */
     if (column->is_guessed && !column->is_key && (column->kind != FIELD_TEXT || column->is_mixed)) {
         return mem_text("ANY");
+    }
+    /* A key is stored as text. */
+    if (column->is_key &&
+        (column->kind == FIELD_DECIMAL || column->kind == FIELD_VARIABLE_DECIMAL)) {
+        return mem_text("TEXT");
     }
     return mem_text(column->is_list ? "TEXT" : TYPES[column->kind].sqlite);
 }

@@ -336,7 +336,10 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
         .def = def,
         .source = source,
         .change = change,
-        .rules = {.def = def, .settings = source->settings, .change = change},
+        .rules = {.def = def,
+                  .settings = source->settings,
+                  .change = change,
+                  .given = field_map_types(def->map)},
     };
 
     row_reserve(row, def->count + 1);

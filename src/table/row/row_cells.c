@@ -370,6 +370,10 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
     } else {
         fault = cell_fill(cell, &builder->rules, column, false, field);
     }
+    if (fault != NULL && cell->is_table_fault) {
+        return row_refuse_table(builder->row, "%s: %s: %s", builder->def->name, column->name,
+                                fault);
+    }
     if (fault != NULL) {
         builder->row->culprit = field.json;
         return row_builder_refuse(builder, column->name, fault);

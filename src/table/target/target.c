@@ -461,32 +461,6 @@ bool target_check_created(struct target *target, struct err *err)
     return true;
 }
 
-/* A number of SQLite would round such a value. */
-static void target_warn_of_decimals(const struct target *target)
-{
-    struct buffer names = {0};
-    char *first = NULL;
-
-    for (size_t i = 0; i < target->ddl.count; i++) {
-        const struct ddl_column *column = &target->ddl.columns[i];
-
-        if ((column->kind == FIELD_DECIMAL || column->kind == FIELD_VARIABLE_DECIMAL) &&
-            !column->is_list && (!column->is_guessed || column->is_key)) {
-            strbuf_list(&names, ", ", "%s", column->name);
-            first = first != NULL ? first : strbuf_quote(column->name, '"');
-        }
-    }
-    if (first != NULL) {
-        warning_say(WARN_DECIMAL_AS_TEXT, 0,
-                    "%s has these numbers as text, to keep all their digits: %s. So 9.50 sorts "
-                    "after 1200.00. To compare them, write: SELECT max(CAST(%s AS NUMERIC)) FROM "
-                    "%s WHERE CAST(%s AS NUMERIC) > 100",
-                    target->name, names.at, first, target->sql_name, first);
-    }
-    buffer_deinit(&names);
-    free(first);
-}
-
 /* The job can't tell whose sink it has replaced. */
 static void target_warn_of_times(const struct target *target)
 {
@@ -509,19 +483,8 @@ static void target_warn_of_times(const struct target *target)
 
 void target_warn_of_new_columns(const struct target *target, const struct dialect *dialect)
 {
-    if (dialect->is_ledger) {
-        target_warn_of_decimals(target);
-    } else if (target->is_taken_over) {
+    if (!dialect->is_ledger && target->is_taken_over) {
         target_warn_of_times(target);
-    }
-    if (target->ddl.has_lost_types) {
-        warning_say(
-            WARN_GUESSED_COLUMNS, 0,
-            "%s: Debezium's records have no schema with its types, so those of the new "
-            "columns are guessed: times are numbers there. Let the connector write JSON with "
-            "schemas or Avro, or create the table with the source's types and set "
-            "output.table.types = debezium",
-            target->name);
     }
 }
 

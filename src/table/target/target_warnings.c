@@ -280,13 +280,6 @@ void target_warnings_row(struct target *target, const struct table_settings *set
     if (row->op == ROW_SKIP && !row->is_ignored) {
         target->warnings.new_tombstones++;
     }
-    if (change->has_lost_types) {
-        warning_say(WARN_LOST_TYPES, target->def->subject,
-                    "%s: as Protobuf, Debezium's records have lost the types of times and of JSON: "
-                    "set output.table.types = debezium. And a null comes as 0 or '', unless the "
-                    "converter has optional.for.nullables=true",
-                    target->def->name);
-    }
     target->warnings.has_events |= change->event != NULL;
     if (yyjson_obj_size(change->row.json) == 0) {
         return;

@@ -5,6 +5,8 @@
 
 #include "formats/json_writer.h"
 #include "protocol/rows.h"
+#include "table/value/cell_doubt.h"
+#include "table/value/cell_fit.h"
 #include "table/value/cell_warnings.h"
 #include "table/def/table_form.h"
 #include "table/value/logical_type_time.h"
@@ -250,29 +252,111 @@ static const struct field_type *type_for(const struct cell_rules *rules, struct 
     if (!logical_type_by_column(column, field.json, is_from_mysql, room)) {
         return type;
     }
-    logical_type_warn_of_unit(rules->def, column, room, field.json, rules->change);
     return room;
 }
 
-static OUT_OF_LINE const char *cell_convert(struct cell *cell, const struct cell_rules *rules,
-                                            struct column *column, bool in_key, struct field field)
+/* The cell has its field's text. Applies what only an entry of output.table.types can say. */
+static void cell_follow_given(struct cell *cell, const struct column *column, enum field_kind kind)
+{
+    const char *offset =
+        column->kind == COLUMN_TIMESTAMP ? logical_type_find_offset(cell->text) : NULL;
+
+    if (kind == FIELD_TEXT && column->kind == COLUMN_BYTES) {
+        cell->kind = CELL_BYTES;
+    } else if (kind == FIELD_VARIABLE_DECIMAL && column_keeps_any(column) &&
+               rows_looks_like_number(cell->text)) {
+        cell->kind = CELL_NUMBER;
+    } else if (offset != NULL && kind == FIELD_TIMESTAMP) {
+        buffer_put(&cell->room, cell->text.at, (size_t)(offset - cell->text.at));
+        cell_take_room(cell, CELL_TEXT);
+    } else if (offset != NULL && logical_type_put_utc(cell->text, &cell->room)) {
+        cell_take_room(cell, CELL_TEXT);
+    }
+}
+
+/* SQLite would round the number to a double. A column that takes any value gets its text. */
+static const char *cell_keep_digits(const struct cell_reading *reading)
+{
+    const struct table_settings *settings = reading->rules->settings;
+    const enum field_kind kind =
+        reading->field.type == NULL ? FIELD_ANY : reading->field.type->kind;
+    const bool is_decimal = kind == FIELD_DECIMAL || kind == FIELD_VARIABLE_DECIMAL;
+    const bool is_guessed = kind == FIELD_ANY && !reading->rules->def->is_appended &&
+                            (settings->create_tables || settings->create_columns);
+
+    if (!(is_decimal || is_guessed) || cell_fit_is_exact_in_sqlite(reading->cell->text)) {
+        return NULL;
+    }
+    if (column_keeps_any(reading->column)) {
+        reading->cell->kind = CELL_TEXT;
+    } else if (reading->is_derived) {
+        return "SQLite would round this decimal. Set the connector's decimal.handling.mode=string, "
+               "and fill a table with TEXT there";
+    }
+    return NULL;
+}
+
+/* Converts the field by its type. */
+static const char *cell_put(const struct cell_reading *reading)
 {
     static const enum cell_kind KINDS[] = {[LOGICAL_TEXT] = CELL_TEXT,
                                            [LOGICAL_NUMBER] = CELL_NUMBER,
                                            [LOGICAL_DOCUMENT] = CELL_TEXT,
                                            [LOGICAL_BYTES] = CELL_BYTES};
+    const struct cell_rules *rules = reading->rules;
+    const struct column *column = reading->column;
+    const struct field field = reading->field;
+    const bool in_key = reading->in_key;
+    struct cell *cell = reading->cell;
     struct conversion conversion = {.kind = column->kind,
                                     .keeps_times = (rules->def->form & FORM_RAW_TIMES),
                                     .shape = column->shape,
                                     .makes_numbers = !in_key && column_makes_numbers(column),
                                     .refuses_text = column_refuses_text(rules->def, column, in_key),
                                     .is_debezium = rules->change->is_debezium};
-    struct field_type by_column;
-    const struct field_type *type = type_for(rules, column, field, &by_column);
     bool is_json = column->kind == COLUMN_JSON || (column->is_list && yyjson_is_arr(field.json));
     enum logical_form form = LOGICAL_SAME;
 
-    if (!in_key &&
+    cell->room.size = 0;
+    if (!is_json) {
+        form = logical_type_put(&conversion, field.type, field.json, &cell->room);
+    }
+    if (form == LOGICAL_SAME && (is_json || yyjson_is_ctn(field.json))) {
+        /* An array or object is stored as one JSON text, so its values are converted as for
+         * JSON. */
+        conversion.kind = is_json ? column->kind : COLUMN_JSON;
+        conversion.makes_numbers &= is_json;
+        if (!logical_type_put_json(&conversion, field.type, field.json, &cell->room)) {
+            return conversion.fault;
+        }
+        form = LOGICAL_DOCUMENT;
+    }
+    if (form == LOGICAL_NONE) {
+        return conversion.fault;
+    }
+    if (form != LOGICAL_SAME) {
+        cell_take_room(cell, KINDS[form]);
+        return NULL;
+    }
+    cell_take_scalar(cell, field.json);
+    if (reading->is_given && cell->kind == CELL_TEXT) {
+        cell_follow_given(cell, column, field.type->kind);
+    }
+    return field.type == NULL || field.type->kind == FIELD_ANY ? cell_doubt_guess(reading) : NULL;
+}
+
+static OUT_OF_LINE const char *cell_convert(struct cell_reading reading, struct column *column)
+{
+    const struct cell_rules *rules = reading.rules;
+    const struct field field = reading.field;
+    struct cell *cell = reading.cell;
+    struct field_type by_column;
+    const struct field_type *type =
+        reading.is_given ? field.type : type_for(rules, column, field, &by_column);
+    bool may_doubt = true;
+    const char *fault;
+
+    if (!reading.in_key &&
         is_placeholder(field.json,
                        type != NULL && type->kind != FIELD_LIST ? type : field_type_item(type))) {
         if (!rules->is_log) {
@@ -281,56 +365,61 @@ static OUT_OF_LINE const char *cell_convert(struct cell *cell, const struct cell
         }
         warn_of_placeholder(rules->def, column);
         type = NULL;
+        may_doubt = false;
     }
-    if (!table_form_takes_types(rules->def, column, in_key, rules->settings)) {
+    if (type != NULL &&
+        !table_form_takes_types(rules->def, column, reading.in_key, rules->settings)) {
         type = NULL;
+        may_doubt = false;
     }
-    cell_warn_of_scale(rules->def, column, field.type);
-    if (column->kind == COLUMN_BYTES && rules->change->is_debezium) {
-        cell_warn_of_encoding(rules->def, column, field);
+    reading.field.type = type;
+    reading.is_given &= type != NULL;
+    reading.is_derived = type == &by_column;
+    fault = may_doubt ? cell_doubt_field(&reading, field.type) : NULL;
+    fault = fault != NULL ? fault : cell_put(&reading);
+    if (fault == NULL && rules->def->dialect->is_ledger && cell->kind == CELL_NUMBER &&
+        !reading.in_key) {
+        fault = cell_keep_digits(&reading);
     }
-    if (type == NULL || type->kind == FIELD_TEXT) {
-        cell_warn_of_form(rules, column, field.json);
+    if (fault == NULL && type != NULL && type->kind == FIELD_BYTES) {
+        cell_warn_of_uuid(rules->def, column, cell);
     }
-    cell->room.size = 0;
-    if (!is_json) {
-        form = logical_type_put(&conversion, type, field.json, &cell->room);
-    }
-    if (form == LOGICAL_SAME && (is_json || yyjson_is_ctn(field.json))) {
-        /* An array or object is stored as one JSON text, so its values are converted as for
-         * JSON. */
-        conversion.kind = is_json ? column->kind : COLUMN_JSON;
-        conversion.makes_numbers &= is_json;
-        if (!logical_type_put_json(&conversion, type, field.json, &cell->room)) {
-            return conversion.fault;
-        }
-        form = LOGICAL_DOCUMENT;
-    }
-    if (form == LOGICAL_NONE) {
-        return conversion.fault;
-    }
-    if (form == LOGICAL_SAME) {
-        cell_take_scalar(cell, field.json);
-        if (type == NULL || type->kind == FIELD_ANY) {
-            cell_warn_of_guess(rules, column, in_key, cell);
-        }
-    } else {
-        cell_take_room(cell, KINDS[form]);
-    }
-    if (type != NULL && type->kind == FIELD_BYTES && !type->has_unusable_scale) {
-        cell_warn_of_bytes(rules->def, column, cell);
-    }
-    return cell_check(cell, rules->def, column, in_key);
+    return fault != NULL ? fault : cell_check(cell, rules->def, column, reading.in_key);
 }
 
-/* Most fields are texts and integers that need neither a conversion nor a warning. */
+/* For a field whose type an entry of output.table.types names. */
+static OUT_OF_LINE const char *cell_convert_given(struct cell_reading reading,
+                                                  struct column *column,
+                                                  const struct field_type *given)
+{
+    const struct bytes text = {.at = yyjson_get_str(reading.field.json),
+                               .size = (int64_t)yyjson_get_len(reading.field.json)};
+    yyjson_val number = {0};
+
+    /* A key in a text column keeps the spelling that stored rows have. */
+    if (reading.in_key && given->kind >= FIELD_DATE &&
+        (column->kind == COLUMN_TEXT || column->kind == COLUMN_ANY)) {
+        return cell_convert(reading, column);
+    }
+    if (given->kind >= FIELD_TIMESTAMP && given->kind <= FIELD_DURATION && text.at != NULL &&
+        rows_looks_like_number(text)) {
+        yyjson_set_raw(&number, text.at, (size_t)text.size);
+        reading.field.json = &number;
+    }
+    reading.field.type = given;
+    reading.is_given = true;
+    return cell_convert(reading, column);
+}
+
+/* Most fields are texts and integers that need no conversion. */
 static bool field_is_plain(const struct cell_rules *rules, const struct column *column,
                            struct field field)
 {
     enum field_kind kind = field.type == NULL ? FIELD_TEXT : field.type->kind;
 
     if ((column->kind != COLUMN_TEXT && column->kind != COLUMN_INTEGER) || column->is_list ||
-        rules->settings->types == TABLE_TYPES_DEBEZIUM) {
+        rules->settings->types == TABLE_TYPES_DEBEZIUM ||
+        (field.type != NULL && field.type->is_unknown)) {
         return false;
     }
     if (kind != FIELD_TEXT && kind != FIELD_INT16 && kind != FIELD_INT32 && kind != FIELD_INT64) {
@@ -343,24 +432,29 @@ static bool field_is_plain(const struct cell_rules *rules, const struct column *
 const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct column *column,
                       bool in_key, struct field field)
 {
+    const struct field_type *given = cell_given_type(rules->given, column->name, field.type);
+    const struct cell_reading reading = {
+        .cell = cell, .rules = rules, .column = column, .in_key = in_key, .field = field};
+    const char *fault = NULL;
+
+    cell->is_table_fault = false;
     if (rules->change->may_lack_utf8 && !rules->def->is_appended &&
         !change_json_is_utf8(field.json)) {
         return "isn't UTF-8, or has half a surrogate pair";
     }
-    if (column->kind == COLUMN_TEXT && !yyjson_is_str(field.json) && field.type == NULL &&
-        !in_key && !rules->change->is_debezium) {
-        cell_warn_of_text(rules, column, field.json);
+    if (given != NULL) {
+        return cell_convert_given(reading, column, given);
     }
     if (yyjson_is_bool(field.json) && cell_is_tinyint(rules, column, field)) {
         cell_fill_integer(cell, yyjson_is_true(field.json));
         return NULL;
     }
     if (!field_is_plain(rules, column, field)) {
-        return cell_convert(cell, rules, column, in_key, field);
+        return cell_convert(reading, column);
     }
     cell_take_scalar(cell, field.json);
     if (column->kind == COLUMN_INTEGER && cell->kind == CELL_TEXT) {
-        cell_warn_of_guess(rules, column, in_key, cell);
+        fault = cell_doubt_guess(&reading);
     }
-    return cell_check(cell, rules->def, column, in_key);
+    return fault != NULL ? fault : cell_check(cell, rules->def, column, in_key);
 }

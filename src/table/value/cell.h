@@ -30,8 +30,9 @@ struct cell {
     enum cell_kind kind;
     /* A CELL_NULL that Debezium may have sent for an unchanged large value. */
     bool may_be_unchanged_toast;
-    struct bytes text;  /* if cell_has_value; borrowed from the change or `room` */
-    struct buffer room; /* reused from record to record */
+    bool is_table_fault; /* cell_fill has refused what all records have: see row_refuse_table */
+    struct bytes text;   /* if cell_has_value; borrowed from the change or `room` */
+    struct buffer room;  /* reused from record to record */
 };
 
 static inline bool cell_has_value(const struct cell *cell)
@@ -62,8 +63,20 @@ struct cell_rules {
     const struct table_def *def;
     const struct table_settings *settings;
     const struct change *change;
+    const struct field_type *given; /* as field_map_types gives them */
     bool is_log; /* each record is a new row, so Debezium's placeholder is stored as it is */
 };
+
+/* The type that an entry of output.table.types gives to the column's field; NULL = none does. The
+ * logical type of a schema wins. `own` may be NULL. */
+static inline const struct field_type *cell_given_type(const struct field_type *given,
+                                                       const char *column,
+                                                       const struct field_type *own)
+{
+    return given == NULL || (own != NULL && own->kind >= FIELD_DECIMAL)
+               ? NULL
+               : field_type_member(given, column);
+}
 
 /* Fills the cell from a field that exists and isn't null. Returns why the column can't take the
  * field; NULL = it can. */

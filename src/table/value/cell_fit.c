@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "formats/json_writer.h"
+#include "table/value/logical_type.h"
 
 #include <float.h>
 #include <fnmatch.h>
@@ -93,6 +94,21 @@ static enum cell_fit fit_double(struct bytes number)
                ours == theirs;
     buffer_deinit(&shortest);
     return fit_exact_if(is_exact);
+}
+
+static enum cell_fit fit_sqlite_number(struct bytes number)
+{
+    int64_t integer;
+
+    if (number.size <= DBL_DIG || strpbrk(number.at, ".eE") != NULL) {
+        return fit_double(number);
+    }
+    return fit_exact_if(cell_read_integer(number, &integer));
+}
+
+bool cell_fit_is_exact_in_sqlite(struct bytes number)
+{
+    return fit_sqlite_number(number) == FIT_EXACT;
 }
 
 static bool number_fits_numeric(const char *number)
@@ -357,14 +373,14 @@ static enum cell_fit fit_postgres(const struct cell *cell, const struct column *
 static enum cell_fit fit_sqlite(const struct cell *cell, const struct column *column,
                                 yyjson_val *json, enum field_kind kind)
 {
-    const bool keeps_texts =
-        column->kind == COLUMN_TEXT ||
-        (column->kind == COLUMN_ANY && (column->is_strict || column->type[0] == '\0'));
+    const bool keeps_texts = column->kind == COLUMN_TEXT || column_keeps_any(column);
     struct bytes number = cell->text;
-    int64_t integer;
 
     if (column->kind == COLUMN_TEXT && kind >= FIELD_TEXT) {
         return FIT_EXACT; /* the schema tells what the text is */
+    }
+    if (keeps_texts && (kind == FIELD_DECIMAL || kind == FIELD_VARIABLE_DECIMAL)) {
+        return FIT_EXACT; /* a number only if cell_fit_is_exact_in_sqlite */
     }
     if (yyjson_is_str(json)) {
         return fit_exact_if(
@@ -381,11 +397,7 @@ static enum cell_fit fit_sqlite(const struct cell *cell, const struct column *co
     if (yyjson_is_raw(json)) { /* cell_fill may have rounded it */
         number = (struct bytes){.at = yyjson_get_raw(json), .size = (int64_t)yyjson_get_len(json)};
     }
-    if (number.size <= DBL_DIG || column->kind == COLUMN_REAL ||
-        strpbrk(number.at, ".eE") != NULL) {
-        return fit_double(number);
-    }
-    return fit_exact_if(cell_read_integer(number, &integer));
+    return column->kind == COLUMN_REAL ? fit_double(number) : fit_sqlite_number(number);
 }
 
 enum cell_fit cell_fit(const struct cell *cell, const struct dialect *dialect,

@@ -22,6 +22,9 @@ enum cell_fit cell_fit(const struct cell *cell, const struct dialect *dialect,
  * digits than a double, or any text for a time. */
 enum cell_fit cell_fit_unchecked(const struct column *column, struct field field);
 
+/* True: an integer or a double of SQLite gives the number back. A zero byte follows it. */
+bool cell_fit_is_exact_in_sqlite(struct bytes number);
+
 /* True: the bytes are UTF-8, without U+0000. */
 bool cell_fit_is_text(struct bytes bytes);
 

@@ -1,25 +1,17 @@
 #include "table/value/coerce.h"
 
-#include "base/log.h"
 #include "formats/json_time.h"
 #include "formats/json_writer.h"
 #include "protocol/rows.h"
 #include "table/change/change.h"
+#include "table/value/logical_type_time.h"
 
 #include <ctype.h>
 #include <yyjson.h>
 
 #define PUT(out, literal) buffer_put(out, literal, sizeof(literal) - 1)
 
-#define DEBEZIUM_ADVICE                                                                            \
-    "For Debezium's records without a schema set output.table.types = debezium, which holds for "  \
-    "later batches and retries; else convert it in SQL"
-
-enum {
-    TIME_DIGITS_MAX = 15,    /* of milliseconds: beyond the year 30000 */
-    FRACTION_DIGITS_MAX = 6, /* of a second, in PostgreSQL */
-    LIST_DEPTH_MAX = 6,      /* PostgreSQL's arrays have no more dimensions */
-};
+enum { LIST_DEPTH_MAX = 6 }; /* PostgreSQL's arrays have no more dimensions */
 
 /* A value on its way to a column. */
 struct coercion {
@@ -59,83 +51,91 @@ static struct bytes without_zero_fraction(struct bytes value)
 
 /* ---- times ---- */
 
-/* The text has an offset from UTC that isn't zero, such as -04:00, after its time of day. */
-static bool has_offset(struct bytes text)
+/* PostgreSQL reads the string 20261224 as a day, and 14 digits as a day with a time. */
+static bool digits_are_a_day(int64_t count)
 {
-    const char *end = text.at + text.size;
-    const char *at = memchr(text.at, ':', (size_t)text.size);
-    bool is_behind_sign = false;
-
-    for (; at != NULL && at < end; at++) {
-        is_behind_sign |= *at == '+' || *at == '-';
-        if (is_behind_sign && *at >= '1' && *at <= '9') {
-            return true;
-        }
-    }
-    return false;
+    return (count >= 6 && count <= 8) || count == 14;
 }
 
-/* The text is a date, or a date and a time, with no time zone after it. */
-static bool has_no_zone(struct bytes text)
+bool coerce_lacks_unit(enum column_kind kind, struct bytes value, bool is_text)
+{
+    const struct bytes number = without_zero_fraction(value);
+    const int64_t digits = number.size - (number.size > 0 && number.at[0] == '-' ? 1 : 0);
+
+    if (kind < COLUMN_DATE || kind > COLUMN_INTERVAL || !rows_looks_like_number(number)) {
+        return false;
+    }
+    if (kind != COLUMN_TIMESTAMP && kind != COLUMN_INSTANT) {
+        return !is_text && !(kind == COLUMN_DATE && number.size == (int64_t)strlen("20261224"));
+    }
+    if (memchr(number.at, '.', (size_t)number.size) != NULL) {
+        return !is_text;
+    }
+    /* As milliseconds these are in the first months of 1970, or after the year 2286. */
+    return !(is_text && digits_are_a_day(digits)) &&
+           ((digits >= 8 && digits <= 10) || digits >= 14);
+}
+
+bool coerce_lacks_zone(const struct table_def *def, enum column_kind kind, struct bytes text)
 {
     const char *end = text.at + text.size;
-    const char *at = memchr(text.at, ':', (size_t)text.size);
 
-    for (; at != NULL && at < end; at++) {
+    if (kind != COLUMN_INSTANT || def->postgres.is_utc || text.size < 1) {
+        return false;
+    }
+    for (const char *at = memchr(text.at, ':', (size_t)text.size); at != NULL && at < end; at++) {
         if (*at == '+' || *at == '-' || isalpha((unsigned char)*at)) {
             return false;
         }
     }
-    return text.size > 0 && isdigit((unsigned char)text.at[0]);
+    return isdigit((unsigned char)text.at[0]) &&
+           (!rows_looks_like_number(text) || digits_are_a_day(text.size));
 }
 
-static void warn_of_zone(const struct coercion *coercion)
+/* A key keeps its clock: stored rows have that. */
+static bool coercion_is_for_key(const struct coercion *coercion)
 {
-    struct column *column = coercion->column;
+    const struct table_def *def = coercion->def;
+    bool is_key = false;
 
-    if (column->kind == COLUMN_TIMESTAMP && warning_is_due(WARN_DROPPED_ZONE, column->subject) &&
-        has_offset(coercion->value)) {
-        warning_say(WARN_DROPPED_ZONE, column->subject,
-                    "%s: the column %s has no time zone, so PostgreSQL drops that of %.*s. Make it "
-                    "a timestamptz to keep the moment",
-                    coercion->def->name, column->name, (int)coercion->value.size,
-                    coercion->value.at);
+    for (size_t i = 0; i < def->key_count; i++) {
+        is_key |= table_key_has(&def->keys[i], (size_t)(coercion->column - def->columns));
     }
-    if (column->kind == COLUMN_INSTANT && !coercion->def->postgres.is_utc &&
-        has_no_zone(coercion->value)) {
-        warning_say(WARN_MISSING_ZONE, column->subject,
-                    "%s: the column %s gets %.*s, which has no zone, so PostgreSQL takes it for "
-                    "its own local time. For UTC put a Z after it, or add "
-                    "options=-cTimeZone%%3DUTC to output.database",
-                    coercion->def->name, column->name, (int)coercion->value.size,
-                    coercion->value.at);
-    }
+    return is_key;
 }
 
-static struct bytes convert_timestamp(const struct coercion *coercion, struct buffer *room)
+static struct bytes convert_time(const struct coercion *coercion, struct buffer *room)
 {
-    struct bytes number = without_zero_fraction(coercion->value);
-    int64_t digits = number.size - (number.size > 0 && number.at[0] == '-' ? 1 : 0);
+    const enum column_kind kind = coercion->column->kind;
+    const struct bytes value = coercion->value;
+    const struct bytes number = without_zero_fraction(value);
+    const int64_t digits = number.size - (number.size > 0 && number.at[0] == '-' ? 1 : 0);
     int64_t ms = 0;
     int64_t rest;
 
-    if (!rows_looks_like_number(number) || memchr(number.at, '.', (size_t)number.size) != NULL) {
-        warn_of_zone(coercion);
-        return coercion->value;
+    if (coerce_lacks_unit(kind, value, coercion->is_text)) {
+        buffer_put(room, value.at, (size_t)value.size);
+        PUT(room, " (unit unknown)");
+        return room_bytes(room);
     }
-    /* PostgreSQL reads the string 20261224 as a day, and 14 digits as a day with a time. */
-    if (coercion->is_text && ((digits >= 6 && digits <= 10) || digits == 14)) {
-        return coercion->value;
+    if (!rows_looks_like_number(value) && coerce_lacks_zone(coercion->def, kind, value)) {
+        warning_say(WARN_MISSING_ZONE, coercion->column->subject,
+                    "%s: the column %s gets a time which has no zone, so PostgreSQL takes it for "
+                    "its own local time. For UTC, add options=-cTimeZone%%3DUTC to output.database",
+                    coercion->def->name, coercion->column->name);
     }
-    /* As milliseconds these are in the first months of 1970, or after the year 2286. */
-    if (((digits >= 8 && digits <= 10) || digits >= 14)) {
-        warning_say(WARN_UNKNOWN_UNIT, coercion->column->subject,
-                    "%s: the column %s takes %.*s for milliseconds since 1970, but its unit may be "
-                    "another one. " DEBEZIUM_ADVICE,
-                    coercion->def->name, coercion->column->name, (int)number.size, number.at);
+    if (kind == COLUMN_TIME || kind == COLUMN_INTERVAL) {
+        return value;
     }
-    if (digits > TIME_DIGITS_MAX) {
-        return coercion->value;
+    if (logical_type_put_signed_year(value, room) ||
+        (kind == COLUMN_TIMESTAMP && logical_type_find_offset(value) != NULL &&
+         !coercion_is_for_key(coercion) && logical_type_put_utc(value, room))) {
+        return room_bytes(room);
+    }
+    if (kind == COLUMN_DATE || !rows_looks_like_number(number) ||
+        memchr(number.at, '.', (size_t)number.size) != NULL ||
+        (coercion->is_text && digits_are_a_day(digits))) {
+        return value;
     }
     for (int64_t i = number.size - digits; i < number.size; i++) {
         ms = 10 * ms + (number.at[i] - '0');
@@ -144,69 +144,6 @@ static struct bytes convert_timestamp(const struct coercion *coercion, struct bu
     rest = (ms % 1000 + 1000) % 1000;
     json_put_time(room, (ms - rest) / 1000, (uint32_t)rest * 1000000);
     return (struct bytes){.at = room->at + 1, .size = (int64_t)room->size - 2}; /* no quotes */
-}
-
-static void warn_of_number(const struct coercion *coercion)
-{
-    static const char *const READINGS[] = {[COLUMN_DATE] = "year, month and day",
-                                           [COLUMN_TIME] = "hours, minutes and seconds",
-                                           [COLUMN_INTERVAL] = "seconds"};
-    struct column *column = coercion->column;
-    bool is_day =
-        column->kind == COLUMN_DATE && coercion->value.size == (int64_t)strlen("20261224");
-
-    if (coercion->is_text || is_day) {
-        return;
-    }
-    if (rows_looks_like_number(coercion->value)) {
-        warning_say(WARN_NUMBER_AS_TIME, column->subject,
-                    "%s: the column %s gets the number %.*s, which PostgreSQL reads as %s, if at "
-                    "all. " DEBEZIUM_ADVICE,
-                    coercion->def->name, column->name, (int)coercion->value.size,
-                    coercion->value.at, READINGS[column->kind]);
-    }
-}
-
-/* PostgreSQL takes such a text without a word, and drops a part of it. */
-static bool column_cuts_time(const struct column *column, struct bytes text)
-{
-    const char *end = text.at + text.size;
-    const char *colon = memchr(text.at, ':', (size_t)text.size);
-    const int kept = column->size == COLUMN_NO_SIZE ? FRACTION_DIGITS_MAX : column->size;
-    const char *point;
-
-    if (colon == NULL || colon - text.at < 2) {
-        return false;
-    }
-    for (const char *at = colon - 2; column->kind == COLUMN_DATE && at < end; at++) {
-        if (*at >= '1' && *at <= '9') {
-            return true; /* not midnight in UTC */
-        }
-    }
-    if (column->kind == COLUMN_TIME &&
-        (memchr(text.at, '-', (size_t)(colon - text.at)) != NULL ||
-         (has_offset(text) && strstr(column->type, "with time zone") == NULL))) {
-        return true;
-    }
-    point = memchr(colon, '.', (size_t)(end - colon));
-    for (int i = 1; point != NULL && i < end - point && isdigit((unsigned char)point[i]); i++) {
-        if (i > kept && point[i] != '0') {
-            return true;
-        }
-    }
-    return false;
-}
-
-static void warn_of_cut_time(const struct coercion *coercion, struct bytes text)
-{
-    struct column *column = coercion->column;
-
-    if (warning_is_due(WARN_CUT_TIME, column->subject) && column_cuts_time(column, text)) {
-        warning_say(WARN_CUT_TIME, column->subject,
-                    "%s: the column %s, a %s, keeps only a part of %.*s. To keep such values "
-                    "whole, give it a wider type, or text",
-                    coercion->def->name, column->name, column->type, (int)text.size, text.at);
-    }
 }
 
 /* ---- bytes ---- */
@@ -232,6 +169,15 @@ static struct bytes convert_bytes(struct bytes value, struct buffer *room)
     return is_base64 ? room_bytes(room) : value;
 }
 
+bool coerce_is_base64(struct bytes value)
+{
+    struct buffer room = {0};
+    const bool is_base64 = convert_bytes(value, &room).at != value.at;
+
+    buffer_deinit(&room);
+    return is_base64;
+}
+
 /* ---- one value, or one item of an array ---- */
 
 bool coerce_keeps(const struct column *column, struct bytes value)
@@ -248,20 +194,11 @@ static struct bytes convert_one(const struct coercion *coercion, struct buffer *
     if (kind == COLUMN_INTEGER) {
         return without_zero_fraction(coercion->value);
     }
-    if (kind == COLUMN_TIMESTAMP || kind == COLUMN_INSTANT) {
-        const struct bytes text = convert_timestamp(coercion, room);
-
-        warn_of_cut_time(coercion, text);
-        return text;
-    }
-    if (kind == COLUMN_DATE || kind == COLUMN_TIME) {
-        warn_of_cut_time(coercion, coercion->value);
-    }
     if (kind == COLUMN_BYTES) {
         return convert_bytes(coercion->value, room);
     }
-    if (kind == COLUMN_DATE || kind == COLUMN_TIME || kind == COLUMN_INTERVAL) {
-        warn_of_number(coercion);
+    if (kind >= COLUMN_DATE && kind <= COLUMN_INTERVAL) {
+        return convert_time(coercion, room);
     }
     return coercion->value;
 }

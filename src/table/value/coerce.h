@@ -4,6 +4,8 @@
  *     column                    value             gets
  *     integer                   7.0               7
  *     timestamp, timestamptz    a whole number    that many milliseconds after 1970
+ *     timestamp, unless a key   14:00+02:00       12:00, which is UTC
+ *     date, timestamps          +10000-01-01      10000-01-01
  *     bytea                     base64            its bytes
  *     an array                  [1,2]             {1,2}, and each item as above
  *
@@ -15,16 +17,25 @@
 #include "base/buffer.h"
 #include "table/def/table_def.h"
 
-/* coerce_value may change the column's values, or warn of them. */
+/* coerce_value may change the column's values. */
 bool coerce_applies_to(const struct column *column);
 
 /* For a column of these: coerce_value surely has nothing to do for that value. */
 bool coerce_keeps(const struct column *column, struct bytes value);
 
+/* True: the value is a number for a column of times, and may be in several units. */
+bool coerce_lacks_unit(enum column_kind kind, struct bytes value, bool is_text);
+
+/* True: PostgreSQL would take the text for its own local time, which isn't UTC. */
+bool coerce_lacks_zone(const struct table_def *def, enum column_kind kind, struct bytes text);
+
+/* True: a bytea gets the bytes that the value has in base64. */
+bool coerce_is_base64(struct bytes value);
+
 /* Returns `value`, or its converted form, which may be in `room`. A value that can't be converted
  * is returned unchanged, for PostgreSQL to accept or refuse. `is_text`: the value was a string,
- * even if it looks like a number. Warns once for each column where PostgreSQL may assume the wrong
- * unit or time zone, or drops a part of a time. */
+ * even if it looks like a number. A number that coerce_lacks_unit, as the user's SQL may give one,
+ * becomes a text that PostgreSQL refuses. One that coerce_lacks_zone gets a warning. */
 struct bytes coerce_value(const struct table_def *def, struct column *column, struct bytes value,
                           bool is_text, struct buffer *room);
 

@@ -239,6 +239,7 @@ enum logical_form logical_type_put(struct conversion *conversion, const struct f
     case FIELD_TIMESTAMP:
     case FIELD_INSTANT:
     case FIELD_DURATION:
+    case FIELD_ZONED_TIME:
         return logical_type_put_time(conversion, type, json, out);
     case FIELD_JSON:
         return put_document(conversion, json, out);
@@ -261,7 +262,6 @@ enum logical_form logical_type_put(struct conversion *conversion, const struct f
     case FIELD_LIST:
     case FIELD_MAP:
     case FIELD_STRUCT:
-    case FIELD_ZONED_TIME:
     case FIELD_UUID:
     case FIELD_XML:
         break;

@@ -50,6 +50,12 @@ static inline bool column_makes_numbers(const struct column *column)
            (column->kind == COLUMN_ANY && !column->is_strict && column->type[0] != '\0');
 }
 
+/* SQLite's column has no affinity: a number stays a number, and a text a text. */
+static inline bool column_keeps_any(const struct column *column)
+{
+    return column->kind == COLUMN_ANY && (column->is_strict || column->type[0] == '\0');
+}
+
 /* Of SQLite's many names for integers, only these two are checked. */
 static inline bool column_is_named_integer(const struct column *column)
 {

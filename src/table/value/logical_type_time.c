@@ -1,10 +1,13 @@
 #include "table/value/logical_type_time.h"
 
+#include "base/strbuf.h"
 #include "formats/json_time.h"
 #include "formats/json_writer.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <math.h>
 #include <stdio.h>
 #include <yyjson.h>
 
@@ -62,6 +65,55 @@ static bool has_odd_year(const char *text)
     bool has_sign = (text[0] == '+' || text[0] == '-') && text[1] >= '0' && text[1] <= '9';
 
     return has_sign || strncmp(text, "0000-", strlen("0000-")) == 0;
+}
+
+bool logical_type_put_signed_year(struct bytes text, struct buffer *out)
+{
+    char copy[CLOCK_SIZE];
+
+    if (text.size < 1 || text.size >= CLOCK_SIZE || (text.at[0] != '+' && text.at[0] != '-')) {
+        return false;
+    }
+    snprintf(copy, sizeof(copy), "%.*s", (int)text.size, text.at);
+    if (!has_odd_year(copy) || copy[1 + strspn(copy + 1, "0123456789")] != '-') {
+        return false;
+    }
+    put_for_postgres(out, copy, strlen(copy));
+    return true;
+}
+
+const char *logical_type_find_offset(struct bytes text)
+{
+    const char *end = text.at + text.size;
+    const char *sign = memchr(text.at, ':', (size_t)text.size);
+
+    while (sign != NULL && sign < end && *sign != '+' && *sign != '-') {
+        sign++;
+    }
+    if (sign == NULL || sign == end) {
+        return NULL;
+    }
+    for (const char *at = sign + 1; at < end && (isdigit((unsigned char)*at) || *at == ':'); at++) {
+        if (*at != '0' && *at != ':') {
+            return sign;
+        }
+    }
+    return NULL;
+}
+
+bool logical_type_put_utc(struct bytes text, struct buffer *out)
+{
+    struct buffer quoted = {0};
+    int64_t seconds;
+    uint32_t nanos;
+
+    if (!json_read_time(text.at, (size_t)text.size, &seconds, &nanos)) {
+        return false;
+    }
+    json_put_time(&quoted, seconds, nanos);
+    buffer_put(out, quoted.at + 1, quoted.size - 2);
+    buffer_deinit(&quoted);
+    return true;
 }
 
 static bool takes_days(enum column_kind kind)
@@ -184,6 +236,93 @@ static void put_time_object(const struct field_type *type, yyjson_val *json, str
     buffer_put(out, text, (size_t)size);
 }
 
+/* Debezium's time.precision.mode = structured. The database checks the ranges of the numbers. */
+static void put_structured(const struct conversion *conversion, const struct field_type *type,
+                           yyjson_val *json, struct buffer *out)
+{
+    const char *special = yyjson_get_str(yyjson_obj_get(json, "specialValue"));
+    const bool has_day = type->kind != FIELD_TIME && type->kind != FIELD_ZONED_TIME;
+    const long offset = member_number(json, "offsetSeconds");
+    struct buffer text = {0};
+
+    if (special != NULL && strcasestr(special, "infinity") != NULL) {
+        put_infinity(out, special[0] == '-' || strcasestr(special, "negative") != NULL);
+        return;
+    }
+    if (has_day) {
+        strbuf_add(&text, "%04ld-%02ld-%02ld%s", member_number(json, "year"),
+                   member_number(json, "month"), member_number(json, "day"),
+                   type->kind == FIELD_DATE ? "" : "T");
+    }
+    if (type->kind != FIELD_DATE) {
+        strbuf_add(&text, "%02ld:%02ld:%02ld.%09ld", member_number(json, "hour"),
+                   member_number(json, "minute"), member_number(json, "second"),
+                   member_number(json, "nanos"));
+    }
+    if (type->kind == FIELD_ZONED_TIME || offset != 0) {
+        strbuf_add(&text, "%c%02ld:%02ld", offset < 0 ? '-' : '+', labs(offset / 3600),
+                   labs(offset / 60 % 60));
+        if (offset % 60 != 0) {
+            strbuf_add(&text, ":%02ld", labs(offset % 60));
+        }
+    } else if (has_day && type->kind != FIELD_DATE &&
+               (type->kind == FIELD_INSTANT || conversion->kind == COLUMN_INSTANT)) {
+        strbuf_add(&text, "Z");
+    }
+    if (has_day && has_odd_year(text.at)) {
+        put_for_postgres(out, text.at, text.size);
+    } else {
+        buffer_put(out, text.at, text.size);
+    }
+    buffer_deinit(&text);
+}
+
+/* Each part has its own sign. */
+static void put_structured_duration(yyjson_val *json, struct buffer *out)
+{
+    const long micros = member_number(json, "nanos") / 1000;
+
+    strbuf_add(out, "%+ld years %+ld months %+ld days %+ld hours %+ld minutes %+ld seconds",
+               member_number(json, "years"), member_number(json, "months"),
+               member_number(json, "days"), member_number(json, "hours"),
+               member_number(json, "minutes"), member_number(json, "seconds"));
+    strbuf_add(out, " %+ld microseconds", micros);
+}
+
+/* A column for text or JSON keeps the object, which stored tables have there. */
+static enum logical_form put_structured_time(const struct conversion *conversion,
+                                             const struct field_type *type, yyjson_val *json,
+                                             struct buffer *out)
+{
+    if (!yyjson_is_obj(json) || conversion->kind < COLUMN_DATE ||
+        conversion->kind > COLUMN_INTERVAL) {
+        return LOGICAL_SAME;
+    }
+    if (type->kind == FIELD_DURATION) {
+        put_structured_duration(json, out);
+    } else {
+        put_structured(conversion, type, json, out);
+    }
+    return LOGICAL_TEXT;
+}
+
+/* unix-seconds of output.table.types, which may have a fraction. */
+static enum logical_form put_seconds(struct conversion *conversion, const char *digits,
+                                     struct buffer *out)
+{
+    const long double year_10000_s = 253402300800;
+    const long double seconds = digits == NULL ? year_10000_s : strtold(digits, NULL);
+
+    if (fabsl(seconds) >= year_10000_s) {
+        conversion->fault =
+            "its type is unix-seconds, and it is no such number before the year 10000";
+        return LOGICAL_NONE;
+    }
+    put_timestamp(conversion, &(struct field_type){.kind = FIELD_INSTANT, .digits = 6},
+                  llroundl(seconds * 1000000), out);
+    return LOGICAL_TEXT;
+}
+
 static bool keeps_number(const struct conversion *conversion)
 {
     enum column_kind kind = conversion->kind;
@@ -203,6 +342,12 @@ enum logical_form logical_type_put_time(struct conversion *conversion,
     char *end = NULL;
     int64_t number;
 
+    if (type->is_structured) {
+        return put_structured_time(conversion, type, json, out);
+    }
+    if (type->kind == FIELD_ZONED_TIME) {
+        return LOGICAL_SAME;
+    }
     if (yyjson_is_str(json) && type->was_number && conversion->refuses_text) {
         return put_time_number(type, yyjson_get_str(json), out);
     }
@@ -215,6 +360,9 @@ enum logical_form logical_type_put_time(struct conversion *conversion,
     if (yyjson_is_obj(json) && (type->kind == FIELD_DATE || type->kind == FIELD_TIME)) {
         put_time_object(type, json, out);
         return LOGICAL_TEXT;
+    }
+    if (type->kind == FIELD_INSTANT && type->digits == 0) {
+        return put_seconds(conversion, digits, out);
     }
     /* Protobuf's Duration is seconds with a fraction, which only an interval needs as a text. */
     if (type->kind == FIELD_DURATION && type->digits == 0) {
@@ -263,21 +411,10 @@ static bool ticks_are_unlikely(const struct field_type *type, int64_t ticks)
            (ticks / second < year_1_s - INT64_C(366) * DAY_S && ticks > -TICKS_MAX);
 }
 
-void logical_type_warn_of_unit(const struct table_def *def, struct column *column,
-                               const struct field_type *type, yyjson_val *json,
-                               const struct change *change)
+bool logical_type_has_wrong_unit(const struct field_type *type, yyjson_val *json)
 {
     const char *digits = yyjson_get_raw(json);
 
-    /* PostgreSQL has such years. */
-    if ((type->kind == FIELD_TIME || type->kind == FIELD_TIMESTAMP) && digits != NULL &&
-        ticks_are_unlikely(type, strtoll(digits, NULL, 10)) && !change_is_from_postgres(change)) {
-        warning_say(WARN_UNLIKELY_TIME, column->subject,
-                    "%s: the column %s takes %.20s for %s, which gives an unlikely time. "
-                    "Without a schema the column's precision tells the unit, and never "
-                    "nanoseconds. Let the connector write schemas, and fill a new table from "
-                    "a new snapshot",
-                    def->name, column->name, digits,
-                    type->digits == 3 ? "milliseconds" : "microseconds");
-    }
+    return (type->kind == FIELD_TIME || type->kind == FIELD_TIMESTAMP) && digits != NULL &&
+           ticks_are_unlikely(type, strtoll(digits, NULL, 10));
 }

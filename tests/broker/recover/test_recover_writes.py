@@ -208,7 +208,7 @@ def test_the_types_that_the_job_creates_are_compared_and_repaired(monkeypatch, n
         ask("compare")
 
 
-def test_a_decimal_that_becomes_bytes_gets_a_warning_and_is_unproven(drift):
+def test_a_decimal_that_would_become_bytes_is_refused(drift):
     """As Debezium sends a numeric(5,-2)."""
     schema = {"type": "struct", "fields": [
         {"field": "id", "type": "bytes", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "2046"}}]}
@@ -216,6 +216,5 @@ def test_a_decimal_that_becomes_bytes_gets_a_warning_and_is_unproven(drift):
     drift.source.run("CREATE TABLE t (id numeric(5,-2) PRIMARY KEY); INSERT INTO t VALUES (1200)")
     drift.set(output__create__tables="true")
     drift.produce("t", [(row, row)])
-    drift.run_job()
-    assert "the column id gets a decimal's bytes" in drift.service.log()
-    drift.ask("compare", "--strict", code=3)
+    assert drift.service.run("--until-end") == 77
+    assert "a decimal whose scale is out of range" in drift.service.log()

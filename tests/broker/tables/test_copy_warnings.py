@@ -68,33 +68,25 @@ def test_a_null_never_erases_a_value_of_toast_size(new_job):
 
 
 @pytest.mark.parametrize("where", ["alone"])
-def test_a_guessed_type_that_changes_a_value_is_told_with_a_statement_that_helps(new_job, database):
+def test_a_guessed_type_refuses_a_value_with_a_statement_that_helps(new_job, database):
     job = new_job()
     run(job, ({"id": 1}, {"id": 1, "zip": 10115, "price": 1.5, "ok": True}))
     assert run(job, ({"id": 2}, {"id": 2, "zip": "80331", "price": "0.50", "ok": "false"})) == []
-    changed = {"id": 3}, {"id": 3, "zip": "01067", "price": "1e3", "ok": "no"}
-    assert run(job, changed) == ["guessed-type"] * 3
-    database.run(";".join(re.findall(r"ALTER TABLE .*", job.service.log())))
-    assert len(run(job, changed)) == 3
+    job.feed(({"id": 3}, {"id": 3, "zip": "01067", "price": "1e3", "ok": "no"}))
+    for name in "zip", "price", "ok":
+        job.until_end(77)
+        database.run(re.search(f'ALTER TABLE \\S+ ALTER "{name}" TYPE text', job.service.log())[0])
+    job.until_end()
     assert job.ask("SELECT zip, price, ok FROM t WHERE id = 3") == [("01067", "1e3", "no")]
 
 
-@pytest.mark.parametrize("where", ["alone"])
-def test_a_guessed_type_is_told_though_the_user_has_run_the_statement(new_job, database):
-    job = new_job()
-    job.service.settings["output.create.tables"] = "false"
-    run(job, ({"id": 1}, {"zip": 10115, "ok": True}), code=78)
-    database.run(re.search(r"CREATE TABLE .*", job.service.log())[0])
-    assert run(job, ({"id": 2}, {"zip": "80331", "ok": 1})) == []
-    assert run(job, ({"id": 3}, {"zip": "01067", "ok": "no"})) == ["guessed-type"] * 2
-
-
 @pytest.mark.parametrize("where", ["ledger"])
-def test_the_ledgers_guessed_types_change_keys_and_long_fractions(new_job):
+def test_the_ledgers_guessed_key_refuses_a_text_that_it_would_change(new_job):
     job = new_job()
     run(job, ({"id": 7}, {"id": 7, "zip": 10115, "price": 0.1 + 0.2}))
     assert run(job, ({"id": "8"}, {"zip": "01067", "price": 1.5})) == []
-    assert run(job, ({"id": "007"}, '{"zip":1,"price":0.1234567890123456789}')) == ["guessed-type"] * 2
+    run(job, ({"id": "007"}, {"zip": 1}), code=77)
+    assert "may be guessed, and would change the value" in job.service.log()
 
 
 @pytest.mark.parametrize("where", ["ledger"])

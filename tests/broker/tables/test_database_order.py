@@ -107,13 +107,14 @@ def retry_with(case, settings):
     case.until_end()
 
 
-def test_the_advice_to_set_debeziums_types_leads_out_of_a_staged_batch(new_case, database):
+def test_the_advice_to_give_a_field_its_type_leads_out(new_case, database):
     database.run("CREATE TABLE t (id int PRIMARY KEY, day date)")
     case = new_case({"in": 1}, **{"output.database": database.address, "output.table": "t"})
     case.feed(("1", {"day": 20811}))
     case.until_end(77)
-    assert "output.table.types = debezium, which holds for later batches and retries" in case.service.log()
-    retry_with(case, {"output.table.types": "debezium"})
+    assert f"output.table.types = {case.name}-in.day:date" in case.service.log()
+    case.service.settings["output.table.types"] = f"{case.name}-in.day:date"
+    case.until_end()
     assert database.rows("SELECT id, day FROM t") == [(1, "2026-12-24")]
 
 

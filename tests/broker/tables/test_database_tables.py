@@ -115,6 +115,15 @@ def again(columns, value, row, *warnings):
     return Scene(columns, [(None, value)], [row, row], later=[(None, value)], warnings=warnings)
 
 
+def doubted(columns, value, words, key=None):
+    """A scene whose only record has a value with two readings."""
+    return Scene(columns, [(key, value)], [], refused=(words,))
+
+
+def structured(name):
+    return {"type": "struct", "name": f"io.debezium.time.Structured{name}"}
+
+
 KEYS = {
     "contradicted": Scene("id int PRIMARY KEY, a int", [("42", {"id": 1, "a": 1})], [(42, 2)],
                           later=[("42", {"id": 2, "a": 2})], warnings=("output.table.key = value",)),
@@ -156,11 +165,23 @@ COLUMNS = {
                          warnings=('ALTER TABLE s.later_field ADD COLUMN IF NOT EXISTS "b" bigint',)),
 }
 TYPES = {
-    "zone_dropped": again("at timestamp", {"at": "2026-12-24T08:00-04:00"}, ("2026-12-24T08:00:00",), "has no time zone"),
-    "zone_guessed": again("at timestamptz", {"at": "2026-12-24 08:00:00"}, ("2026-12-24T07:00:00+00:00",), "its own local time"),
-    "seconds": again("at timestamp", {"at": 1798119900}, ("1970-01-21T19:28:39.9",), "its unit may be another one"),
-    "number": again("took interval", {"took": 5}, ("00:00:05",), "reads as seconds"),
-    "json_text": again("doc jsonb", {"doc": '{"a":1}'}, ('{"a":1}',), "stays one JSON string"),
+    "zone_converted": again("at timestamp", {"at": "2026-12-24T08:00-04:00"}, ("2026-12-24T12:00:00",)),
+    "zone_in_key": doubted("at timestamp PRIMARY KEY", {}, "local-timestamp-millis", key={"at": "2026-12-24T08:00-04:00"}),
+    "no_zone": doubted("at timestamptz", {"at": "2026-12-24 08:00:00"}, "options=-cTimeZone%3DUTC"),
+    "seconds": doubted("at timestamp[]", {"at": [1798119900]}, "s.seconds.at:unix-seconds"),
+    "number": doubted("took interval", {"took": 5}, "s.number.took:duration-seconds"),
+    "day_first": doubted("day date", {"day": "04.03.2026"}, "options=-cDateStyle%3DDMY"),
+    "today": doubted("day date", {"day": "today"}, "the time of writing"),
+    "comma": doubted("price money", {"price": "1,50"}, "its comma"),
+    "no_base64": doubted("raw bytea", {"raw": "hello"}, "s.no_base64.raw:string"),
+    "json_text": again("doc jsonb", {"doc": '{"a":1}'}, ('{"a":1}',)),
+    "structured": again("day date, at timestamptz, clock timetz, took interval, old jsonb", typed(
+        day=(structured("Date"), {"year": 0, "month": 3, "day": 4}),
+        at=(structured("ZonedTimestamp"), {"year": 2026, "month": 3, "day": 4, "hour": 1, "nanos": 5000, "offsetSeconds": -1800}),
+        clock=(structured("ZonedTime"), {"hour": 1, "offsetSeconds": 3600}),
+        took=(structured("Duration"), {"months": 1, "days": -2, "seconds": -1, "nanos": -500000000}),
+        old=(structured("Time"), {"hour": 1})),
+        ("0001-03-04 BC", "2026-03-04T01:30:00.000005+00:00", "01:00:00+01", "1 mon -2 days -00:00:01.5", {"hour": 1})),
     "utc": Scene("at timestamptz", [(None, typed(at=({"type": "int64", "name": "io.debezium.time.Timestamp"}, 1500)))],
                  [("1970-01-01T00:00:01.5+00:00",)]),
     "domains": Scene("day a_day, days a_day[], list days, prices price[], at moment, doc document",
@@ -176,7 +197,6 @@ TYPES = {
     "cut_scale": again("price numeric(5, 1)", typed(price=(CENTS, "B88=")), (20.0,)),
     "cut_event": Scene("id int PRIMARY KEY, price numeric(5, 1)", [("1", event({"price": 1.5})), ("2", event({"price": 1.25}))], [(1, 1.5)],
                        refused=('ALTER TABLE s.cut_event ALTER "price" TYPE numeric',)),
-    "hex": again("raw bytea", event({"raw": "deadbeef"}), ("\\x75e69d6de79f",), "binary.handling.mode"),
     "shapes": Scene("id int PRIMARY KEY, b box, p polygon, o path, c path, s lseg, r circle, l line", [
         ("1", {"b": wkb((2.1, 3), (2.1, 0), (0, 0), (0, 3), (2.1, 3), is_ring=True),
                "p": wkb((0, 0), (1, 0), (1, 1), (0, 0), is_ring=True), "o": wkb((0, 0), (1, 1e-300), closed="false"),
@@ -283,6 +303,16 @@ def test_a_batch_that_waits_for_a_migration_is_written_for_the_new_columns(new_c
     assert migration.returncode == 0
     database.await_rows("SELECT count(*) FROM t", [(3,)])
     assert database.rows("SELECT price, x FROM t ORDER BY 1") == [(1.2345, 0.123456789), (2, 0), (3, 0)]
+
+
+def test_the_settings_say_what_a_value_with_two_readings_means(play, database):
+    types = "at:unix-seconds, took:duration-seconds, raw:string, doc:json, local:local-timestamp-millis"
+    value = {"at": 1798119900, "took": 5, "raw": "hi", "doc": "[1]", "day": "04.03.2026", "seen": "2026-12-24 08:00"}
+    play({"meant": Scene("local timestamp PRIMARY KEY, at timestamp, took interval, raw bytea, doc jsonb, day date, seen timestamptz",
+                         [({"local": "2026-12-24T08:00-04:00"}, value)],
+                         [("2026-12-24T08:00:00", "2026-12-24T13:45:00", "00:00:05", "\\x6869", [1], "2026-03-04",
+                           "2026-12-24T13:00:00+00:00")])},
+         **{"output.table.types": types, "output.database": f"{database.address}?options=-cDateStyle%3DDMY%20-cTimeZone%3DEST5EDT"})
 
 
 def test_debeziums_types_without_a_schema(play, database):
@@ -419,7 +449,7 @@ def test_a_time_from_sql_without_a_zone_is_warned_of_once(new_case, database):
     case.feed((None, "7200"), (None, "7200"))
     case.until_end()
     assert database.rows("SELECT * FROM t") == [("1970-01-01T01:00:00+00:00",)] * 2
-    assert case.service.log().count("the column at gets 1970-01-01 02:00:00, which has no zone") == 1
+    assert case.service.log().count("the column at gets a time which has no zone") == 1
 
 
 def test_batches_add_nothing_to_the_catalog(new_copy_job, database):

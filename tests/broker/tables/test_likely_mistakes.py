@@ -14,22 +14,6 @@ def line(request, kafka, topics, name, tmp_path):
 
 
 @pytest.mark.parametrize("line", ["postgres"], indirect=True)
-def test_a_column_that_keeps_a_part_of_a_time_is_named(line):
-    columns = {     # the type, a value that it keeps, and one that it doesn't
-        "a": ("date", "2026-01-01T00:00:00.000Z", "2026-01-01T20:00:00Z"),
-        "b": ("timestamp(0)", "2026-12-31T23:59:59.000", "2026-12-31T23:59:59.7"),
-        "c": ("timestamptz", "2026-01-01T10:00:00.123456000+02:00", "2026-01-01T10:00:00.1234567Z"),
-        "d": ("timestamptz(1)", 1798119900100, 1798119900120),
-        "e": ("time", "10:00:00.5", "10:00:00+02"),
-        "f": ("timetz", "10:00:00-02", "2026-01-01 10:00:00-02"),
-        "g": ("date[]", ["2026-01-01"], ["2026-01-01 00:30"])}
-    line.execute(f"CREATE TABLE t ({', '.join(f'{name} {column[0]}' for name, column in columns.items())})")
-    for value, named in (1, []), (2, list(columns)):
-        line.send(*[(None, json.dumps({name: column[value] for name, column in columns.items()}).encode())] * 2)
-        assert re.findall(r"the column (\w), a .*, keeps only a part of", line.run()) == named
-
-
-@pytest.mark.parametrize("line", ["postgres"], indirect=True)
 @pytest.mark.parametrize("rules, stops", [("--append", True), ("-Xoutput.table.key=none", True), ("-Xoutput.table.key=key", False)])
 def test_a_second_job_stops_if_it_would_double_the_rows(line, rules, stops):
     line.send((b'{"id":1}', b'{"id":1}'))

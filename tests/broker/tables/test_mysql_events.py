@@ -173,9 +173,12 @@ def test_a_table_from_events_without_schemas_keeps_its_form_and_warns(new_case):
     assert "another spelling" in case.service.log()
 
 
-def test_a_time_in_another_unit_than_its_column_tells_is_warned_of(new_job):
+def test_a_time_in_another_unit_than_its_column_tells_needs_an_entry(new_job):
     case = new_job("id int PRIMARY KEY, ns timestamp, us timestamp, ms timestamp", **{"output.table.types": "debezium"})
     row = {"id": 1, "ns": 1798119900123456700, "us": 1798119900123456, "ms": 1798119900123}
     case.feed(({"id": 1}, event(None, row, "sqlserver")))
+    for entry in "ns:local-timestamp-nanos", "ms:local-timestamp-millis":
+        case.until_end(77)
+        assert f"{entry[:2]}: the unit that the column's precision tells" in case.service.log()
+        case.service.settings["output.table.types"] += f", {entry}"
     case.until_end()
-    assert [name for name in row if f"the column {name} takes" in case.service.log()] == ["ns", "ms"]

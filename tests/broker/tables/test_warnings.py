@@ -112,14 +112,6 @@ DEFAULTS = Job({}, {
     "SERIAL_KEY": Cause("@: records with the same key take", "id serial PRIMARY KEY, a int", [("7", {"a": 1})] * 2),
     "CHANGE_AS_NEW_ROW": Cause("@: an update or a delete became a new row", "id int", [(ONE, event("u", ONE))]),
     "SKIPPED_TOMBSTONES": Cause(r"@: \d+ tombstones are skipped", "id int, day int, PRIMARY KEY (id, day)", [(ONE, None)], [(ONE, None)] * 10),
-    "JSON_IN_STRING": Cause("@: .*gets a string with JSON in it", "a jsonb", value(a='{"b":1}')),
-    "BASE64_DECIMAL": Cause("@: .*may be a decimal in base64", "a numeric", [(None, event("c", {"a": "1234"}))]),
-    "UNKNOWN_ENCODING": Cause("@: .*in an unknown encoding", "a bytea", [(None, event("c", {"a": "deadbeef"}))]),
-    "DECIMAL_AS_BYTES": Cause("@: .*gets a decimal's bytes", "a bytea", typed(a=(decimal(5, 2046), "AQ=="))),
-    "DROPPED_ZONE": Cause("@: the column a has no time zone", "a timestamp", value(a="2026-12-24T08:00-04:00")),
-    "MISSING_ZONE": Cause("@: .*which has no zone", "a timestamptz", value(a="2026-12-24 08:00:00")),
-    "UNKNOWN_UNIT": Cause("@: .*its unit may be another one", "a timestamp", value(a=1798119900)),
-    "NUMBER_AS_TIME": Cause("@: .*which PostgreSQL reads as seconds", "a interval", value(a=5)),
     "TRUNCATED_NAME": Cause("@: .*shares the column", f"{LONG} int", [(None, {f"{LONG}{end}": 1}) for end in "ab"]),
     "FIELD_TWICE": Cause("@: a record has the same field twice", "a int", [(None, '{"a":1,"a":2}')]),
     "RESERVED_NAME": Cause("@: .*gets a part of the record itself", "kafka_offset bigint", value(kafka_offset=7)),
@@ -133,10 +125,8 @@ DEFAULTS = Job({}, {
     "MISSPELT_COLUMN": Cause("columns of @ stay empty", "a int, shopid int", value(a=1, shopId=2)),
     "FALSE_SCHEMA": Cause("@: .*its field schema is left out", "a int", value(schema="v1", payload={"a": 1})),
     "PLACEHOLDER": Cause("@: .*placeholder for a large value, as each record", "a text", [(None, event("c", {"a": UNAVAILABLE}))]),
-    "BYTES_AS_TEXT": Cause("@: the column a is for text", "a text", value(schema=BYTES_A, payload={"a": "QUJD"})),
     "SWAPPED_UUID": Cause("@: .*swapped parts", "a uuid",
                           value(schema=BYTES_A, payload={"a": base64.b64encode(bytes.fromhex("1026babaccccd780956456b8c6560245")).decode()})),
-    "CUT_TIME": Cause("@: .*keeps only a part of", "a date", value(a="2026-12-24T08:00:00")),
     "EMPTY_COLUMNS": Cause("columns of @ stay empty", "price int", value(name="x")),
 })
 
@@ -157,15 +147,11 @@ JOBS = {
                                  [Table(key=("id", "v"), v=required(INT)).event(2, 2)], before=[OLD]),
     }),
     "creating": Job(CREATE | {"output.alter.columns": "true"}, earlier={}, causes={
-        "GUESSED_TYPE": Cause("@: .*may be guessed from earlier values", None, value(zip="01067"), before=value(zip=10115)),
         "MERGED_RECORDS": Cause("@ keeps only the latest record", None, [(ONE, {"a": 1})]),
-        "NUMBER_AS_TEXT": Cause("@: .*a number or a boolean as text", None, value(a=5), before=value(a="five")),
-        "GUESSED_COLUMNS": Cause("@: .*new columns are guessed", None, [(ONE, event("c", ONE))]),
         "DROPPED_KEYS": Cause("@ doesn't get the records' keys", None, [("k", {"a": 1})]),
     }),
-    "version": Job(table(key="key", version="v", types="debezium", include="text_version.v, unlikely_time.a, nothing"), {
+    "version": Job(table(key="key", version="v", types="debezium", include="text_version.v, nothing"), {
         "TEXT_VERSION": Cause("@: .*are compared as text", f"{ID}, v text", [(ONE, {"v": "9"})]),
-        "UNLIKELY_TIME": Cause("@: .*gives an unlikely time", f"{ID}, v int, a timestamp(3)", [(ONE, {"v": 1, "a": 1798119900000000})]),
         "UNUSED_ENTRY": Cause("nothing has matched no field", f"{ID}, v int", [(ONE, {"v": 1})]),
     }),
     "ignoring": Job(table(upsert="ignore", include="duplicates_stay.a"), {
@@ -177,7 +163,6 @@ JOBS = {
     "SQLite": Job(CREATE, in_ledger=True, earlier={}, causes={
         "TIME_SPELLING": Cause("@: .*another spelling of that time", "id int, at text PRIMARY KEY",
                                [Table(key=("at",), at=required(INSTANT)).event(1, "2026-12-24T10:00:00.120Z", mysql="shop")]),
-        "DECIMAL_AS_TEXT": Cause("@ has these numbers as text", None, typed(a=(decimal(9, 2), "B88="))),
     }),
     "Avro": Job(table(rules="append") | CREATE | {"value.format": "avro:a.avsc"}, files={"a.avsc": AVRO}, causes={
         "DROPPED_HEADERS": Cause("@ doesn't get the records' headers", None, [(None, PAID, {"ce_type": "Paid"})]),
@@ -188,11 +173,12 @@ JOBS = {
         "STRING_OR_BYTES": Cause("@: the field a of Paid has bytes in one version", None, [(None, b"\0")], before=[(None, b"\0")]),
     }),
     "Protobuf": Job({"value.format": "protobuf:a.proto"}, files={"a.proto": PROTO}, causes={
-        "LOST_TYPES": Cause("@: .*have lost the types", "a int", [(None, ENVELOPE)]),
     }),
     "SQL": Job({"output.table": None, "pipeline.sql": "a.sql", "value.format": "protobuf:a.proto"}, files={"a.proto": PROTO, "a.sql": """
             INSERT INTO db.sql_null_as_default (id, a, oncesink_deletes) SELECT offset, NULL, false FROM batch WHERE topic GLOB '*default';
+            INSERT INTO db.missing_zone (a) SELECT '2026-12-24 08:00' FROM batch WHERE topic GLOB '*zone';
             INSERT INTO db.sql_placeholder (id, a) SELECT offset, key FROM batch WHERE topic GLOB '*placeholder';"""}, causes={
+        "MISSING_ZONE": Cause("@: .*which has no zone", "a timestamptz", [(None, ENVELOPE)]),
         "SQL_PLACEHOLDER": Cause("@: .*placeholder for a large value, as no row", f"{ID}, a text", [(UNAVAILABLE, ENVELOPE)]),
     }),
 
