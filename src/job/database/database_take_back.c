@@ -1,4 +1,4 @@
-/* Takes a staged batch back. Staged rows would outlive a corrected setting, and one table's
+/* D7, the batch that is taken back. Staged rows would outlive a corrected setting, and one table's
  * refusal would hold up all others.
  *
  *     the rows were made for other columns, or with another mapping ─┐
