@@ -1,7 +1,5 @@
 """A job does what its settings say, but warns if its table then gets less or more than a user would expect."""
 
-import json
-import re
 
 import pytest
 
