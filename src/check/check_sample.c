@@ -139,6 +139,8 @@ void check_sample_table(struct check *check, struct ledger *ledger, struct targe
             const char *missing = ddl_add_change(&target->ddl, &DIALECT_POSTGRES, map,
                                                  &check->config->table, &change);
 
+            ddl_add_origin(&target->ddl, &DIALECT_POSTGRES, map, &check->config->table, &change,
+                           target->topics.count > 1);
             if (missing != NULL) {
                 row_refuse(&refused, missing, "missing");
             }

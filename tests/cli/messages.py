@@ -71,7 +71,7 @@ RELAYS = re.compile(r"(%s|\W|input|waiting)*$|%s: %s; trying again%s|%s.* Signs 
 # Quotes that fit several warnings, and how many: a new warning can't hide behind an old quote.
 SHARED = {
     "waiting for it for ... s": 2, "a transaction is open": 3, "is set aside": 2,
-    "records ... take each other's place": 2, "may differ from its source now": 2,
+    "may differ from its source now": 2,
     "nothing tells whether this is the newest ledger": 2,
     "a recovery would then stop": 2, "both read the records between": 3,
     "with a new producer": 3, "the service manager": 3,

@@ -576,8 +576,8 @@ FORMATS
     : >p.sql
     printf '{"key":"{\\"id\\":%s}","payload":{"id":%s,"%s":"x"}}\n' 1 1 a 2 2 b >sample
     run_it --try -X output.table=t -X output.create.tables=true
-    [[ $status -eq 0 && $complaints == *'"t" ("id" INTEGER, "a" TEXT, "b" TEXT, PRIMARY KEY ("id")) STRICT'* ]]
-    [ "${lines[1]}" = '{"table":"t","is":{"id":2,"a":null,"b":"x"}}' ]
+    [[ $status -eq 0 && $complaints == *'"t" ("id" INTEGER, "a" TEXT, "kafka_partition" '*', "b" TEXT, PRIMARY KEY ("id")) STRICT'* ]]
+    [[ ${lines[1]} == '{"table":"t","is":{"id":2,"a":null,"kafka_partition":0,"kafka_offset":1,'*',"b":"x"}}' ]]
     [ ! -e orders.db ]
 }
 

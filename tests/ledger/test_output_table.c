@@ -67,7 +67,7 @@ static void without_a_primary_key_each_record_is_a_row(void **state)
 
     (void)state;
     assert_string_equal(
-        fill_table("CREATE TABLE log (a, b, kafka_key)", "log", INPUTS, COUNT(INPUTS)),
+        fill_table("CREATE TABLE log (a, b, kafka_key, op)", "log", INPUTS, COUNT(INPUTS)),
         "-k value: no JSON object\n");
     assert_rows("SELECT format('%s %s %s', quote(a), quote(b), kafka_key) AS row FROM log",
                 "1 'x' k; 1 NULL k; NULL NULL k");
@@ -78,7 +78,7 @@ static void a_record_without_a_value_has_no_field(void **state)
     static const struct sql_input INPUTS[] = {ORDER("k", NULL)};
 
     (void)state;
-    assert_string_equal(fill_table("CREATE TABLE log (a NOT NULL)", "log", INPUTS, 1),
+    assert_string_equal(fill_table("CREATE TABLE log (a NOT NULL, op)", "log", INPUTS, 1),
                         "-k value: missing\n");
 }
 

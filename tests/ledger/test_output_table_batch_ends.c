@@ -79,6 +79,9 @@ static void draw_record(uint64_t *random, struct story *story, size_t at, bool h
         snprintf(value, VALUE_SIZE, "{\"op\":\"t\",\"after\":null}");
     } else if (kind < 4) {
         input->value = NULL;
+        if (story->job.own == TABLES[1]) { /* a tombstone needs the whole key */
+            snprintf(story->keys[at], KEY_SIZE, "{\"id\":%u,\"a\":1}", id % 10);
+        }
     } else if (kind < 10) {
         snprintf(value, VALUE_SIZE, "{\"op\":\"d\",\"before\":{\"id\":%u,\"a\":1}}", id);
     } else if (kind < 20) {

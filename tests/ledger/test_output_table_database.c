@@ -196,6 +196,7 @@ static void each_topic_has_its_table_and_the_rows_are_in_the_order_of_time(void 
 {
     const struct table_job job = {
         .table = "{topic}",
+        .settings.key = TABLE_KEY_NONE,
         .defs = {def_of("orders", "kafka_key"), def_of("refunds", "kafka_key")}};
     static const struct sql_input INPUTS[] = {{.key = "1", .range = ORDERS_1},
                                               {.key = "2", .range = REFUNDS_0},

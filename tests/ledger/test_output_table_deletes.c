@@ -67,7 +67,7 @@ static void a_missing_column_is_added_before_the_first_delete(void **state)
          .before = "INSERT INTO t VALUES (1, 1), (2, 2)", .records = {"1 -"},
          .rows = "1|1|1; 2|2|0");
     PLAY(NULL, MARK, .settings.create_tables = true, .records = {"{'id':1} {'id':1}", "{'id':1} -"},
-         .rows = "1|1");
+         .query = "SELECT id, kafka_deleted FROM t", .rows = "1|1");
 }
 
 static void the_first_record_of_a_key_stays_until_it_is_deleted(void **state)

@@ -103,13 +103,13 @@ static void events_without_a_key_that_come_once_get_no_warning(void **state)
 #define COMES_AT(lsn)                                                                              \
     "{'id':2} " AT(lsn, "c", "null", "{'n':1,'body':" LARGE "}") " __debezium.oldkey={'id':1}"
 
-static void a_repeated_change_of_a_key_is_warned_of(void **state)
+static void a_repeated_change_of_a_key_is_refused(void **state)
 {
     (void)state;
     PLAY(DOCS, FIRST_ROW,
          .records = {GOES(1, 2), COMES_AT(20), "{'id':2} " AT(30, "d", "{}", "null"), GOES(1, 2),
                      COMES_AT(20)},
-         .rows = "", .warnings = {"has repeated a change of a primary key"});
+         .rows = "", .refused = "has repeated a change of a primary key");
 }
 
 /* ---- stand-ins ---- */
@@ -164,16 +164,17 @@ static void an_array_of_decimals_has_a_placeholder_too(void **state)
 
 #define WIDE "(id INT, day INT, PRIMARY KEY (id, day))", .before = "INSERT INTO t VALUES (1, 7)"
 
-static void a_key_column_whose_old_value_is_unknown_is_warned_of(void **state)
+static void a_key_column_whose_old_value_is_unknown_is_refused(void **state)
 {
     (void)state;
-    PLAY(WIDE, .records = {"{'id':1} " AT(1, "u", "{'id':1,'day':0}", "{'id':1,'day':8}")},
-         .rows = "1|7; 1|8", .warnings = {"has the column day, which the records' key lacks"});
+    /* Another old value shows that this zero is true. */
+    PLAY("(id INT, day INT, n, PRIMARY KEY (id, day))", .before = "INSERT INTO t VALUES (1, 0, 5)",
+         .records = {"{'id':1} " AT(1, "d", "{'id':1,'day':0,'n':5}", "null")}, .rows = "");
     PLAY(WIDE, .records = {"{'id':1} " AT(1, "d", "{'id':1,'day':0}", "null")}, .rows = "1|7",
-         .warnings = {"has the column day, which the records' key lacks"});
+         .refused = "day: a column of the table's key that the record's key lacks");
     PLAY(WIDE, .settings.key = TABLE_KEY_VALUE,
-         .records = {"{'id':1} " AT(1, "u", "null", "{'id':1,'day':8}")}, .rows = "1|7; 1|8",
-         .warnings = {"REPLICA IDENTITY FULL"});
+         .records = {"{'id':1} " AT(1, "u", "null", "{'id':1,'day':8}")}, .rows = "1|7",
+         .refused = "REPLICA IDENTITY FULL");
     PLAY(WIDE, .records = {"{'id':1} " AT(1, "d", "{'id':1,'day':7}", "null")}, .rows = "");
 }
 
@@ -183,13 +184,12 @@ static void an_update_after_the_key_has_lost_a_column_is_refused(void **state)
     PLAY(WIDE, .settings.key = TABLE_KEY_KEY,
          .records = {"{'id':1,'day':7} " AT(1, "c", "null", "{'id':1,'day':7}"),
                      "{'id':1} " AT(2, "u", "null", "{'id':1,'day':8}")},
-         .rows = "1|7",
-         .refused = "day: a column of the table's key that the record's key has lost");
+         .rows = "1|7", .refused = "day: a column of the table's key that the record's key lacks");
     /* With REPLICA IDENTITY FULL this zero is true. */
     PLAY(WIDE, .settings.key = TABLE_KEY_KEY,
          .records = {"{'id':2,'day':0} " AT(1, "c", "null", "{'id':2,'day':0}"),
                      "{'id':2} " AT(2, "u", "{'id':2,'day':0}", "{'id':2,'day':8}")},
-         .rows = "1|7; 2|8", .warnings = {"has the column day, which the records' key lacks"});
+         .rows = "1|7; 2|8");
 }
 
 #define DELETE_OF(id, n) "{'id':" #id "} " AT(1, "d", "{'id':" #id ",'n':" #n "}", "null")
@@ -372,10 +372,10 @@ int main(void)
         cmocka_unit_test(an_update_of_a_later_transaction_is_no_repeat),
         cmocka_unit_test(repeated_events_without_a_key_are_warned_of),
         cmocka_unit_test(events_without_a_key_that_come_once_get_no_warning),
-        cmocka_unit_test(a_repeated_change_of_a_key_is_warned_of),
+        cmocka_unit_test(a_repeated_change_of_a_key_is_refused),
         cmocka_unit_test(a_null_that_may_stand_for_a_large_value_is_refused),
         cmocka_unit_test(an_array_of_decimals_has_a_placeholder_too),
-        cmocka_unit_test(a_key_column_whose_old_value_is_unknown_is_warned_of),
+        cmocka_unit_test(a_key_column_whose_old_value_is_unknown_is_refused),
         cmocka_unit_test(an_update_after_the_key_has_lost_a_column_is_refused),
         cmocka_unit_test(a_delete_whose_key_may_be_made_up_is_warned_of),
         cmocka_unit_test(a_truncate_of_one_of_several_source_tables_is_refused),

@@ -70,9 +70,10 @@ static void new_columns_follow_the_mapping(void **state)
     PLAY(NULL, CREATES, SNAKE, SET(exclude, "c, d"),
          .records = {"{'Id':1} {'aB':1,'c':1,'d':1}", "{'Id':2} {'x\\');Y':'z','d':1}"},
          .query = "SELECT name, pk FROM pragma_table_info('t') ORDER BY 1",
-         .rows = "'a_b'|0; 'id'|1; 'x');y'|0", .warnings = {"only the latest record"});
+         .rows = "'a_b'|0; 'id'|1; 'kafka_offset'|0; 'kafka_partition'|0; 'kafka_timestamp'|0; "
+                 "'x');y'|0");
     PLAY(NULL, CREATES, BY_KEY, SET(include, "a"), .records = {"{'id':1} {'id':1,'a':2,'c':3}"},
-         .rows = "2|1");
+         .rows = "2|1|0|10|1700000000000");
 }
 
 static void the_lists_remove_nothing_that_the_table_needs(void **state)
@@ -133,29 +134,31 @@ static void key_fields_are_the_key_of_a_created_table(void **state)
 {
     (void)state;
     PLAY(NULL, CREATES, COLUMNS, SNAKE, BY_VALUE, SET(key_fields, "B, a"),
-         .records = {"- {'a':1}", "- {'a':1,'B':'x'}"}, .rows = "'b'|'TEXT'|1; 'a'|'INTEGER'|2",
+         .records = {"- {'a':1}", "- {'a':1,'B':'x'}"},
+         .rows = "'b'|'TEXT'|1; 'a'|'INTEGER'|2; "
+                 "'kafka_partition'|'INTEGER'|0; 'kafka_offset'|'INTEGER'|0; "
+                 "'kafka_timestamp'|'INTEGER'|0",
          .refused = "missing");
     PLAY(NULL, CREATES, BY_KEY, SET(key_fields, "id"), .records = {"x {'a':1}", "y {'a':2}", "x -"},
          .query = "SELECT id, a FROM t", .rows = "'y'|2");
     PLAY(NULL, CREATES, BY_KEY, SET(key_fields, "id"),
          .records = {"{'id':1,'n':1} {'a':1}", "{'id':1,'n':2} {'a':2}", "{'n':3} {'a':3}"},
-         .rows = "1|2", .refused = "id: missing");
+         .query = "SELECT id, a FROM t", .rows = "1|2", .refused = "id: missing");
     PLAY(NULL, CREATES, COLUMNS, BY_VALUE, SET(key_fields, "other.id"), .rows = "",
          .refused = "names no field for the topic");
 }
 
 #define REST_CHANGES "{'id':1,'n':1} " DELETE("{'id':1,'n':1}") " __debezium.newkey={'id':1,'n':2}"
 
-static void a_part_of_a_changed_key_warns_with_several_partitions(void **state)
+static void a_part_of_a_changed_key_is_refused_with_several_partitions(void **state)
 {
     (void)state;
     PLAY("(id INT PRIMARY KEY, n)", BY_KEY, SET(key_fields, "id"),
-         .records = {REST_CHANGES, "{'id':1,'n':2} " INSERT("{'id':1,'n':2}")}, .rows = "1|2",
-         .warnings = {"become one row"});
+         .records = {REST_CHANGES, "{'id':1,'n':2} " INSERT("{'id':1,'n':2}")}, .rows = "1|2");
     PLAY("(id INT PRIMARY KEY, n)", BY_KEY, SET(key_fields, "id"), .has_partitions = true,
          .is_one_by_one = true,
-         .records = {"{'id':1,'n':2} " INSERT("{'id':1,'n':2}") " @1", REST_CHANGES}, .rows = "",
-         .warnings = {"become one row", "a changed key may lose its row"});
+         .records = {"{'id':1,'n':2} " INSERT("{'id':1,'n':2}") " @1", REST_CHANGES}, .rows = "1|2",
+         .refused = "a changed key may lose its row");
 }
 
 static void an_existing_table_must_have_that_key(void **state)
@@ -177,33 +180,29 @@ static void an_excluded_field_gives_no_sign_of_drift(void **state)
          .rows = "1; 2");
 }
 
-static void a_key_that_merges_rows_or_replaces_a_field_warns(void **state)
+static void a_key_merges_rows_or_replaces_a_field_only_if_that_is_asked_for(void **state)
 {
     (void)state;
     PLAY("(id INT PRIMARY KEY, n)", BY_VALUE,
-         .records = {"{'id':1,'n':2} " INSERT("{'id':1,'n':2}")}, .rows = "1|2",
-         .warnings = {"Debezium's key has the field n"});
+         .records = {"{'id':1,'n':2} " INSERT("{'id':1,'n':2}")}, .rows = "1|2");
     PLAY("(id INT PRIMARY KEY, n)", BY_KEY, SET(key_fields, "id"),
          .records = {"{'id':1,'n':2} {'id':1,'n':2}"}, .rows = "1|2");
     PLAY("(id TEXT PRIMARY KEY)", BY_KEY, .records = {"{'id':'a'} {'id':7} __debezium.x=y"},
-         .rows = "'a'", .warnings = {"The key counts"});
-    PLAY("(id TEXT PRIMARY KEY)", BY_KEY, .records = {"a {'id':7}"}, .rows = "'a'",
-         .warnings = {"The key counts"});
-    PLAY("(id TEXT PRIMARY KEY)", .records = {"{'n':1} {'id':7}"}, .rows = "'{'n':1}'",
-         .warnings = {"The key counts"});
+         .rows = "'a'");
+    PLAY("(id TEXT PRIMARY KEY)", BY_KEY, .records = {"a {'id':7}"}, .rows = "'a'");
+    PLAY("(id TEXT PRIMARY KEY)", .records = {"{'n':1} {'id':7}"}, .rows = "",
+         .refused = "key differs from its value's field");
 }
 
-static void a_created_table_tells_of_keys_that_no_value_repeats(void **state)
+static void a_created_table_keeps_the_records_keys(void **state)
 {
     (void)state;
-    PLAY(NULL, CREATES, .records = {"- {'a':1}", "x {'a':2}", "y {'a':3}"}, .rows = "1; 2; 3",
-         .warnings = {"ADD COLUMN kafka_key text"});
-    PLAY("(a)", CREATES, .records = {"x {'a':2}"}, .rows = "2", .warnings = {"kafka_key"});
-    PLAY(NULL, CREATES, .settings.key = TABLE_KEY_NONE, .records = {"{'b':1} {'a':1}"}, .rows = "1",
-         .warnings = {"--append"});
-    PLAY(NULL, CREATES, .settings.key = TABLE_KEY_NONE, .records = {"{'a':1} {'a':1}"},
-         .rows = "1");
-    PLAY(NULL, CREATES, .records = {"'x' {'a':{'id':'x'}}"}, .rows = "'{'id':'x'}'");
+    PLAY(NULL, CREATES, .is_one_batch = true, .records = {"- {'a':1}", "x {'a':2}", "y {'a':3}"},
+         .rows = "1|NULL; 2|'x'; 3|'y'");
+    PLAY(NULL, CREATES, .settings.key = TABLE_KEY_NONE, .records = {"{'b':1} {'a':1}"},
+         .rows = "1|'{'b':1}'");
+    /* This key repeats the excluded field. */
+    PLAY(NULL, CREATES, SET(exclude, "mail"), .records = {"x {'a':1,'mail':'x'}"}, .rows = "1");
 }
 
 static void a_table_that_include_leaves_with_its_key_is_refused(void **state)
@@ -247,11 +246,11 @@ int main(void)
         cmocka_unit_test(an_entry_without_a_field_warns_and_a_misspelt_one_stops),
         cmocka_unit_test(two_fields_of_one_record_cannot_share_a_column),
         cmocka_unit_test(key_fields_are_the_key_of_a_created_table),
-        cmocka_unit_test(a_part_of_a_changed_key_warns_with_several_partitions),
+        cmocka_unit_test(a_part_of_a_changed_key_is_refused_with_several_partitions),
         cmocka_unit_test(an_existing_table_must_have_that_key),
         cmocka_unit_test(an_excluded_field_gives_no_sign_of_drift),
-        cmocka_unit_test(a_key_that_merges_rows_or_replaces_a_field_warns),
-        cmocka_unit_test(a_created_table_tells_of_keys_that_no_value_repeats),
+        cmocka_unit_test(a_key_merges_rows_or_replaces_a_field_only_if_that_is_asked_for),
+        cmocka_unit_test(a_created_table_keeps_the_records_keys),
         cmocka_unit_test(a_table_that_include_leaves_with_its_key_is_refused),
         cmocka_unit_test(a_dropped_field_or_a_changed_value_warns),
         cmocka_unit_test(fields_that_differ_in_case_get_a_rename_that_works),

@@ -114,20 +114,6 @@ static void a_table_of_0_2_takes_no_types(void **state)
          .rows = "'1970-01-02'");
 }
 
-#define FROM_12 "UPDATE oncesink_ledger SET upgraded_from = 12;"
-#define WHOLE   "INSERT INTO t VALUES ('{\"id\":1}', 1);"
-#define COUNTED                                                                                    \
-    .records = {"{'id':1} {'a':2}", "{'id':1} {'a':3}"}, .query = "SELECT count(*) FROM t"
-
-static void keys_in_the_forms_of_both_releases_are_warned_of_once(void **state)
-{
-    (void)state;
-    PLAY(BY_TEXT, OLD, .before = FROM_12 WHOLE "INSERT INTO t VALUES ('1', 1)", COUNTED,
-         .rows = "2", .warnings = {"To fill it again: oncesink-recover restart-from-beginning"});
-    PLAY(BY_TEXT, OLD, .before = FROM_12 WHOLE, COUNTED, .rows = "1");
-    PLAY(BY_TEXT, OLD, .before = WHOLE "INSERT INTO t VALUES ('1', 1)", COUNTED, .rows = "2");
-}
-
 static void a_table_that_is_made_later_gets_todays_rules(void **state)
 {
     (void)state;
@@ -154,7 +140,6 @@ int main(void)
         cmocka_unit_test(kafka_deleted_is_a_plain_column_until_0_4_has_used_the_table),
         cmocka_unit_test(a_table_of_0_3_finds_its_rows_by_the_keys_old_form),
         cmocka_unit_test(a_table_of_0_2_takes_no_types),
-        cmocka_unit_test(keys_in_the_forms_of_both_releases_are_warned_of_once),
         cmocka_unit_test(a_table_that_is_made_later_gets_todays_rules),
         cmocka_unit_test(the_corrections_hold_for_a_table_of_0_2_too),
     };

@@ -11,25 +11,35 @@
 
 /* ---- output.table.key ---- */
 
-static void auto_takes_the_key_and_warns_if_the_value_contradicts_it(void **state)
+static void auto_takes_the_key_only_while_the_value_agrees(void **state)
 {
     (void)state;
     PLAY("(id INT PRIMARY KEY, a)", .records = {"42 {'id':1,'a':1}", "42 {'id':2,'a':2}"},
-         .rows = "42|2", .warnings = {"key is 42, but its value has id = 1. The key counts"});
+         .rows = "", .refused = "key differs from its value's field for the column id");
     PLAY("(id INT PRIMARY KEY, a)",
-         .records = {"{'id':42} {'id':1,'a':1}", "{'id':42} {'id':2,'a':2}"}, .rows = "42|2",
-         .warnings = {"output.table.key = value"});
+         .records = {"{'id':42} {'id':1,'a':1}", "{'id':42} {'id':2,'a':2}"}, .rows = "",
+         .refused = "set: output.table.key = value");
+    PLAY("(id INT PRIMARY KEY, a)", .settings.key = TABLE_KEY_VALUE,
+         .records = {"42 {'id':1,'a':1}", "42 {'id':2,'a':2}"}, .rows = "1|1; 2|2");
+    PLAY("(id TEXT PRIMARY KEY, a)", .records = {"{'id':null} {'a':1}"}, .rows = "",
+         .refused = "id: null in the record's key");
+    PLAY("(id INT PRIMARY KEY, a)", .records = {"{'id':1} {'id':1.0,'a':1}"}, .rows = "1|1");
     PLAY("(id INT PRIMARY KEY, a)", .records = {"42 {'id':42,'a':1}"}, .rows = "42|1");
     PLAY("(id INT PRIMARY KEY, a)", .settings.key = TABLE_KEY_KEY, .records = {"42 {'id':1,'a':1}"},
-         .rows = "42|1", .warnings = {"The key counts"});
+         .rows = "42|1");
 }
 
 #define EVENTS "1 " INSERT("{'a':1}"), "1 " UPDATE("null", "{'a':2}"), "1 " DELETE("{'a':2}")
 
-static void auto_warns_if_updates_and_deletes_become_new_rows(void **state)
+static void auto_makes_no_new_row_of_an_update_or_a_delete(void **state)
 {
     (void)state;
-    PLAY("(a)", .records = {EVENTS}, .rows = "NULL; 1; 2", .warnings = {"became a new row"});
+    PLAY("(a)", .is_one_by_one = true, .records = {EVENTS}, .rows = "1",
+         .refused = "would become a new row");
+    PLAY("(id INT UNIQUE, a)",
+         .records = {"{'id':1} " INSERT("{'a':1}"), "{'id':2} " INSERT("{'a':1}"),
+                     "{'id':1} " UPDATE("null", "{'a':2}"), "{'id':2} " DELETE("{}"), "{'id':2} -"},
+         .rows = "1|2");
     PLAY("(a)", .settings.key = TABLE_KEY_NONE, .records = {EVENTS}, .rows = "NULL; 1; 2");
     PLAY("(op TEXT NOT NULL)", .settings.exclude = "a", .records = {EVENTS},
          .rows = "'c'; 'd'; 'u'");
@@ -48,19 +58,22 @@ static void key_finds_the_unique_index_of_the_keys_fields(void **state)
          .refused = "no unique index of the key's fields");
 }
 
-static void a_key_with_more_fields_than_the_tables_is_refused_or_warned_of(void **state)
+static void a_key_with_more_fields_than_the_tables_is_refused(void **state)
 {
     (void)state;
-    PLAY("(id INT PRIMARY KEY, a)", .settings.key = TABLE_KEY_KEY,
+    PLAY("(id INT PRIMARY KEY, a)", .settings.key = TABLE_KEY_KEY, .is_one_by_one = true,
          .records = {"{'id':1} {'a':1}", "{'id':1,'n':2} {'a':2}"}, .rows = "1|1",
-         .refused = "n: a field of the record's key that the table's key lacks");
-    PLAY("(id TEXT PRIMARY KEY, a)", .settings.key = TABLE_KEY_KEY,
+         .refused = "has the field n, which the table's key lacks");
+    PLAY("(id TEXT PRIMARY KEY, a)", .settings.key = TABLE_KEY_KEY, .is_one_by_one = true,
          .records = {"{'id':'x'} {'a':1}", "{'renamed':'x'} {'a':2}"}, .rows = "'x'|1",
-         .refused = "renamed: a field of the record's key");
+         .refused = "has the field renamed");
     PLAY("(kafka_key TEXT PRIMARY KEY, a)", .settings.key = TABLE_KEY_KEY,
          .records = {"{'id':1} {'a':1}"}, .rows = "'{'id':1}'|1");
     PLAY("(id INT PRIMARY KEY, a)", .records = {"{'id':1,'n':1} {'a':1}", "{'id':1,'n':2} {'a':2}"},
-         .rows = "1|2", .warnings = {"has the field n, which the primary key lacks"});
+         .rows = "", .refused = "output.table.key.fields = orders.id");
+    PLAY("(id INT PRIMARY KEY, a)", .settings.key = TABLE_KEY_KEY,
+         .settings.key_fields = (char *)"orders.id",
+         .records = {"{'id':1,'n':1} {'a':1}", "{'id':1,'n':2} {'a':2}"}, .rows = "1|2");
     PLAY("(k TEXT PRIMARY KEY, a)", .records = {"{'id':1,'n':1} {'a':1}"},
          .rows = "'{'id':1,'n':1}'|1");
 }
@@ -130,14 +143,20 @@ static void a_column_that_the_key_lacks_comes_from_the_value(void **state)
          .rows = "1|7; 3|7");
 }
 
-static void tombstones_that_tell_no_row_are_skipped_with_one_warning(void **state)
+static void a_tombstone_that_tells_no_row_is_skipped_only_if_that_is_meant(void **state)
 {
     (void)state;
+    PLAY("(at INT, device INT, PRIMARY KEY (device, at))", .is_one_by_one = true,
+         .records = {"{'device':7} {'at':1}", "{'device':7} -"}, .rows = "1|7",
+         .refused = "set: output.table.deletes = ignore");
+    PLAY("(at INT, device INT, PRIMARY KEY (device, at))", .settings.deletes = TABLE_DELETES_IGNORE,
+         .records = {"{'device':7} {'at':1}", "{'device':7} -"}, .rows = "1|7");
     PLAY("(at INT, device INT, PRIMARY KEY (device, at))",
-         .records = {"{'device':7} {'at':1}", "{'device':7} -", "{'device':7} -"}, .rows = "1|7",
-         .warnings = {"tombstones are skipped"});
+         .records = {"{'device':7} " INSERT("{'at':1}"), "{'device':7} " DELETE("{'at':1}"),
+                     "{'device':7} -"},
+         .rows = "");
     PLAY("(id INT PRIMARY KEY)", .settings.key = TABLE_KEY_VALUE, .records = {"1 {'id':1}", "1 -"},
-         .rows = "1", .warnings = {"1 tombstones are skipped"});
+         .rows = "1");
 }
 
 static void an_offset_alone_is_no_key_for_several_partitions(void **state)
@@ -187,24 +206,23 @@ static void a_version_is_compared_as_its_column_has_it(void **state)
          .records = {"1 {'v':'10','a':1}", "1 {'v':'9'}"}, .rows = "1|10|1");
 }
 
-#define AS_TEXT .warnings = {"the versions in the column v are compared as text"}
-
-static void versions_that_sort_as_text_are_warned_of(void **state)
+static void a_version_in_a_text_compares_by_its_meaning(void **state)
 {
     (void)state;
-    PLAY("(id INT PRIMARY KEY, v TEXT)", VERSION, .records = {"1 {'v':9}", "1 {'v':10}"},
-         .rows = "1|'9'", AS_TEXT);
-    PLAY("(id INT PRIMARY KEY, v)", VERSION, .records = {"1 {'v':'9'}", "1 {'v':'10'}"},
-         .rows = "1|'9'", AS_TEXT);
+    PLAY("(id INT PRIMARY KEY, v TEXT)", VERSION,
+         .records = {"1 {'v':9}", "1 {'v':10}", "1 {'v':'009'}"}, .rows = "1|'10'");
     PLAY("(id INT PRIMARY KEY, v ANY) STRICT", VERSION, .records = {"1 {'v':'2'}", "1 {'v':3}"},
-         .rows = "1|'2'", AS_TEXT);
+         .rows = "1|3");
     PLAY("(id INT PRIMARY KEY, v DATETIME)", VERSION,
-         .records = {"1 {'v':'2026-01-01T10:00:00Z'}", "1 {'v':'2026-01-01T10:00:00.5Z'}"},
-         .rows = "1|'2026-01-01T10:00:00Z'", AS_TEXT);
+         .records = {"1 {'v':'2026-01-01T10:00:00Z'}", "1 {'v':'2026-01-01T10:00:00.000000002Z'}",
+                     "1 {'v':'2026-01-01T10:00:00.000000001Z'}",
+                     "1 {'v':'2026-01-01T11:30:00+02:00'}"},
+         .rows = "1|'2026-01-01T10:00:00.000000002Z'");
     PLAY("(id INT PRIMARY KEY, a, v TEXT AS (a))", VERSION, .records = {"1 {'a':9}", "1 {'a':10}"},
-         .rows = "1|9|'9'", AS_TEXT);
-    PLAY("(id INT PRIMARY KEY, a, kafka_offset TEXT)", .settings.version = (char *)"kafka_offset",
-         .records = {"1 {'a':1}"}, .rows = "1|1|'10'", .warnings = {"compared as text"});
+         .rows = "1|10|'10'");
+    PLAY("(id INT PRIMARY KEY, v TEXT)", VERSION, .is_one_by_one = true,
+         .records = {"1 {'v':'v8'}", "1 {'v':'v9'}", "1 {'v':'v7'}", "1 {'v':'v10'}"},
+         .rows = "1|'v9'", .refused = "texts of different lengths have no order");
     PLAY("(id INT PRIMARY KEY, v)", VERSION, .records = {"1 {'v':9}", "1 {'v':10}"},
          .rows = "1|10");
     PLAY("(id INT PRIMARY KEY, v NUMERIC)", VERSION, .records = {"1 {'v':'9.5'}", "1 {'v':'10'}"},
@@ -374,22 +392,22 @@ static void a_flattened_event_is_known_by_its_headers(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(auto_takes_the_key_and_warns_if_the_value_contradicts_it),
-        cmocka_unit_test(auto_warns_if_updates_and_deletes_become_new_rows),
+        cmocka_unit_test(auto_takes_the_key_only_while_the_value_agrees),
+        cmocka_unit_test(auto_makes_no_new_row_of_an_update_or_a_delete),
         cmocka_unit_test(key_finds_the_unique_index_of_the_keys_fields),
-        cmocka_unit_test(a_key_with_more_fields_than_the_tables_is_refused_or_warned_of),
+        cmocka_unit_test(a_key_with_more_fields_than_the_tables_is_refused),
         cmocka_unit_test(a_copys_columns_get_nothing_but_fields_in_silence),
         cmocka_unit_test(an_event_without_a_key_means_one_row_that_equals_its_before),
         cmocka_unit_test(value_finds_the_row_by_the_values_fields),
         cmocka_unit_test(none_lets_the_database_number_the_rows),
         cmocka_unit_test(a_key_in_quotes_keeps_them),
         cmocka_unit_test(a_column_that_the_key_lacks_comes_from_the_value),
-        cmocka_unit_test(tombstones_that_tell_no_row_are_skipped_with_one_warning),
+        cmocka_unit_test(a_tombstone_that_tells_no_row_is_skipped_only_if_that_is_meant),
         cmocka_unit_test(an_offset_alone_is_no_key_for_several_partitions),
         cmocka_unit_test(a_soft_delete_keeps_the_row_and_a_later_record_revives_it),
         cmocka_unit_test(a_version_decides_but_a_delete_always_counts),
         cmocka_unit_test(a_version_is_compared_as_its_column_has_it),
-        cmocka_unit_test(versions_that_sort_as_text_are_warned_of),
+        cmocka_unit_test(a_version_in_a_text_compares_by_its_meaning),
         cmocka_unit_test(a_retried_record_leaves_a_newer_row_alone),
         cmocka_unit_test(a_null_stays_null),
         cmocka_unit_test(without_a_schema_a_missing_field_clears_all_but_what_the_database_fills),

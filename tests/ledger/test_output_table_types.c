@@ -9,7 +9,9 @@
 #include <cmocka.h>
 
 #define NAMED(name, type, as) "{'field':'" name "','type':'" type "','name':'io.debezium." as "'}"
-#define CREATED               "SELECT name, type, pk FROM pragma_table_info('t')"
+#define ORIGIN                                                                                     \
+    "; 'kafka_partition'|'INTEGER'|0; 'kafka_offset'|'INTEGER'|0; 'kafka_timestamp'|'INTEGER'|0"
+#define CREATED "SELECT name, type, pk FROM pragma_table_info('t')"
 
 /* ---- types ---- */
 
@@ -167,11 +169,10 @@ static void a_table_is_created_by_the_schema_with_the_keys_fields_as_its_key(voi
 {
     (void)state;
     PLAY(NULL, TABLES, .records = {ORDER}, .query = CREATED,
-         .rows =
-             "'id'|'INTEGER'|1; 'price'|'ANY'|0; 'ok'|'INTEGER'|0; 'kg'|'ANY'|0; 'raw'|'BLOB'|0",
-         .warnings = {"only the latest record"});
-    PLAY(NULL, TABLES, .records = {"{'id':1} -", ORDER, ORDER}, .rows = "7|19.99|1|1.5|NULL",
-         .warnings = {"only the latest record"});
+         .rows = "'id'|'INTEGER'|1; 'price'|'ANY'|0; 'ok'|'INTEGER'|0; 'kg'|'ANY'|0; "
+                 "'raw'|'BLOB'|0" ORIGIN);
+    PLAY(NULL, TABLES, .records = {"{'id':1} -", ORDER, ORDER},
+         .query = "SELECT id, price, ok, kg, raw FROM t", .rows = "7|19.99|1|1.5|NULL");
     PLAY(NULL, TABLES, .settings.key = TABLE_KEY_NONE, .records = {ORDER, ORDER},
          .query = "SELECT id FROM t", .rows = "7; 7");
 }
@@ -181,10 +182,9 @@ static void without_a_schema_it_is_created_by_the_first_batch(void **state)
     (void)state;
     PLAY(NULL, TABLES, .is_one_batch = true,
          .records = {"{'id':1} {'n':1,'never':null,'late':null}", "{'id':2} {'n':1.5,'late':'x'}"},
-         .query = CREATED, .rows = "'n'|'ANY'|0; 'late'|'TEXT'|0; 'id'|'INTEGER'|1",
-         .warnings = {"only the latest record"});
+         .query = CREATED, .rows = "'n'|'ANY'|0; 'late'|'TEXT'|0; 'id'|'INTEGER'|1" ORIGIN);
     PLAY(NULL, TABLES, .settings.key = TABLE_KEY_KEY, .records = {"k {'n':1}", "k {'n':2}"},
-         .rows = "2|'k'");
+         .query = "SELECT n, kafka_key, kafka_offset FROM t", .rows = "2|'k'|11");
     PLAY(NULL, TABLES, .records = {"- " INSERT("{'day':20811}"), "- " INSERT("{'day':20812}")},
          .rows = "20811; 20812");
     PLAY(NULL, TABLES,
@@ -213,8 +213,8 @@ static void a_new_column_repeats_no_warning(void **state)
 {
     (void)state;
     PLAY("(id INT PRIMARY KEY, a DEFAULT 1)", COLUMNS,
-         .records = {"1 {'id':9,'a':null}", "2 {'id':9,'a':null,'b':'x'}"},
-         .rows = "1|NULL|NULL; 2|NULL|'x'", .warnings = {"The key counts"});
+         .records = {"1 {'id':1,'a':null}", "2 {'id':2,'a':null,'b':'x'}"},
+         .rows = "1|NULL|NULL; 2|NULL|'x'");
 }
 
 static void a_table_of_the_users_text_gets_columns_and_goes_on_after_a_restart(void **state)

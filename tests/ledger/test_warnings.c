@@ -112,7 +112,7 @@ static void a_batch_that_runs_again_counts_its_warning_once(void **state)
     (void)state;
     for (int64_t run = 0; run < 3; run++) {
         warnings_reset();
-        warning_say(WARN_TEXT_VERSION, 1, "a warning");
+        warning_say(WARN_PLACEHOLDER, 1, "a warning");
         store(ledger, 1 + run / 2, true);
     }
     assert_int_equal(ask_integer(&place, "SELECT count(warning) FROM oncesink_event"), 2);
@@ -124,9 +124,9 @@ static void a_commit_keeps_the_warnings_that_it_has_not_stored(void **state)
     const struct pending_warning *pending;
 
     (void)state;
-    warning_say(WARN_TEXT_VERSION, 1, "stored");
+    warning_say(WARN_PLACEHOLDER, 1, "stored");
     assert_int_equal(warnings_pending(&pending), 1);
-    warning_say(WARN_TEXT_VERSION, 2, "later");
+    warning_say(WARN_PLACEHOLDER, 2, "later");
     warnings_committed();
     assert_int_equal(warnings_pending(&pending), 1);
     assert_string_equal(pending[0].text, "later");

@@ -23,7 +23,7 @@ struct retry {
     bool is_earlier, lacks_values, is_refused; /* the other event */
     bool is_plain;                             /* the retried record is no change event */
     bool is_replaced; /* the topic was created again, and has another record at OFFSET */
-    bool has_version;
+    bool has_version, merges;
 };
 
 static struct row row_of(const struct table_def *def, enum row_op op, const char *key,
@@ -41,14 +41,12 @@ static struct row retry_judge(const struct retry *retry, struct later_events *la
                               struct table_def *def)
 {
     char version[] = "v";
-    const struct table_settings settings = {.version = retry->has_version ? version : NULL};
+    const struct table_settings settings = {.version = retry->has_version ? version : NULL,
+                                            .upsert = retry->merges ? TABLE_UPSERT_MERGE
+                                                                    : TABLE_UPSERT_REPLACE};
     struct row row = row_of(def, retry->retried, "a", "b");
 
-    if (retry->is_plain) {
-        later_events_judge_plain(later, 0, def, &row);
-    } else {
-        later_events_judge(later, 0, SIZE_MAX, def, &settings, &row);
-    }
+    later_events_judge(later, 0, SIZE_MAX, !retry->is_plain, def, &settings, &row);
     return row;
 }
 
@@ -91,11 +89,6 @@ static int retry_run(struct retry retry)
     row = retry_judge(&retry, &later, def);
     assert_false(later.is_due);
     assert_int_equal(later_events_count_outdated(&later), row.op == ROW_SKIP);
-    assert_int_equal(row.spares_marked, retry.is_replaced);
-    assert_int_equal(!warning_is_due(WARN_EXPIRED_RETRY, def->subject) ||
-                         !warning_is_due(WARN_MARKED_ROW_STAYS, def->subject),
-                     retry.is_replaced);
-    warnings_reset();
     later_events_deinit(&later);
     table_def_free(def);
     return row.fault[0] != '\0' ? REFUSED : (int)row.op;
@@ -148,19 +141,21 @@ static void a_change_of_a_key_spares_a_second_key_that_is_newer(void **state)
     assert_int_equal(RETRY(ROW_REPLACE, .other = ROW_WRITE, .key = "b"), ROW_WRITE);
 }
 
-static void only_a_delete_outdates_a_plain_record(void **state)
+static void a_later_record_outdates_a_plain_one_too(void **state)
 {
     (void)state;
-    assert_int_equal(RETRY(ROW_WRITE, .other = ROW_WRITE, .is_plain = true), ROW_WRITE);
+    assert_int_equal(RETRY(ROW_WRITE, .other = ROW_WRITE, .is_plain = true), ROW_SKIP);
+    assert_int_equal(RETRY(ROW_WRITE, .other = ROW_WRITE, .is_plain = true, .merges = true),
+                     REFUSED);
     assert_int_equal(RETRY(ROW_WRITE, .other = ROW_DELETE, .is_plain = true), ROW_SKIP);
 }
 
-static void a_record_that_the_topic_has_lost_is_written_with_a_warning(void **state)
+static void a_record_that_the_topic_has_lost_stays_set_aside(void **state)
 {
     (void)state;
-    assert_int_equal(RETRY(ROW_WRITE, .other = ROW_SKIP, .is_replaced = true), ROW_WRITE);
+    assert_int_equal(RETRY(ROW_WRITE, .other = ROW_SKIP, .is_replaced = true), REFUSED);
     assert_int_equal(RETRY(ROW_WRITE, .other = ROW_SKIP, .is_replaced = true, .is_plain = true),
-                     ROW_WRITE);
+                     REFUSED);
 }
 
 int main(void)
@@ -176,9 +171,9 @@ int main(void)
                                         stderr_tear_down),
         cmocka_unit_test_setup_teardown(a_change_of_a_key_spares_a_second_key_that_is_newer,
                                         stderr_set_up, stderr_tear_down),
-        cmocka_unit_test_setup_teardown(only_a_delete_outdates_a_plain_record, stderr_set_up,
+        cmocka_unit_test_setup_teardown(a_later_record_outdates_a_plain_one_too, stderr_set_up,
                                         stderr_tear_down),
-        cmocka_unit_test_setup_teardown(a_record_that_the_topic_has_lost_is_written_with_a_warning,
+        cmocka_unit_test_setup_teardown(a_record_that_the_topic_has_lost_stays_set_aside,
                                         stderr_set_up, stderr_tear_down),
     };
 

@@ -139,8 +139,10 @@ static void pack_outbox(struct staging *staging)
     free(compacted);
 }
 
-/* A compacted topic keeps the latest record of each key, so its table may, without a warning. */
-static void stage_note_compacted(const struct job *job, const struct targets *targets)
+/* Sets `is_compacted`. A compacted topic keeps only the latest record of each key, so its table
+ * may, too. For any other topic, the settings must ask for a primary key. */
+static bool stage_check_new_keys(const struct job *job, const struct targets *targets,
+                                 struct err *err)
 {
     for (size_t i = 0; targets != NULL && i < targets->count; i++) {
         struct target *target = targets->items[i];
@@ -152,7 +154,17 @@ static void stage_note_compacted(const struct job *job, const struct targets *ta
             target->is_compacted = (t == 0 || target->is_compacted) && info != NULL &&
                                    info->configured && info->compacted;
         }
+        if (target->ddl.has_guessed_key && !target->is_compacted &&
+            targets->config->table.create_tables) {
+            err_set(err, ERR_DECISION, 0,
+                    "output.create.tables: with the key's fields as its primary key, %s would keep "
+                    "only the latest record of each key. If that is meant, set output.table.key = "
+                    "key. For a row for each record, set: output.table.rules = append",
+                    target->name);
+            return err_about(err, target->topics.items[0]);
+        }
     }
+    return true;
 }
 
 /* Where the inputs go on. */
@@ -393,7 +405,9 @@ static bool staging_mend(struct staging *staging, stage_table_creator *create, s
         return retry_read_later(staging, err);
     }
     assert(staging->run.outcome == RUN_NEEDS_DDL);
-    stage_note_compacted(job, output_table_targets(job->pipeline->table));
+    if (!stage_check_new_keys(job, output_table_targets(job->pipeline->table), err)) {
+        return false;
+    }
     if (create != NULL) {
         return create(job, err);
     }

@@ -197,6 +197,7 @@ static bool table_run_note_missing(struct table_run *table_run, struct target *t
         return err_about(err, table_run_topic(table_run, record)->topic);
     }
     missing = ddl_add_change(&target->ddl, dialect, map, &config->table, change);
+    ddl_add_origin(&target->ddl, dialect, map, &config->table, change, target->topics.count > 1);
     if (target->ddl.untyped != NULL) {
         return table_run_refuse_guess(table_run, target, record, err);
     }
@@ -304,14 +305,10 @@ static bool table_run_judge_retried(struct table_run *table_run, const struct ch
     const bool is_paired =
         table_run->is_paired != NULL && table_run->is_paired[record] && at + 1 < table_run->count;
 
-    if (change->is_debezium || drift_is_known(&topic->drift)) {
-        later_events_judge(table_run->run->later, record,
-                           is_paired ? table_run->order[at + 1] : SIZE_MAX, topic->target->def,
-                           &table_run->targets->config->table, &table_run->row);
-    } else {
-        later_events_judge_plain(table_run->run->later, record, topic->target->def,
-                                 &table_run->row);
-    }
+    later_events_judge(table_run->run->later, record,
+                       is_paired ? table_run->order[at + 1] : SIZE_MAX,
+                       change->is_debezium || drift_is_known(&topic->drift), topic->target->def,
+                       &table_run->targets->config->table, &table_run->row);
     return table_run->row.fault[0] == '\0';
 }
 

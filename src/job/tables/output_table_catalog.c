@@ -48,9 +48,6 @@ static bool catalog_define(struct output_table *table, struct target *target, st
         }
     }
     if (table->sqlite != NULL) {
-        if (target->def == NULL && (form & FORM_MIXED_KEYS)) {
-            sqlite_table_warn_of_two_forms(table->sqlite, def);
-        }
         sqlite_table_forget(table->sqlite, target);
     }
     return !target_define(table->targets, target, def) ||

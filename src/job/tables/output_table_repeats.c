@@ -4,19 +4,6 @@
 
 #include "base/advice.h"
 
-/* The insert of a repeated change of a key may find the old key in use again, by another row. */
-static void warn_of_repeated_key_change(struct table_def *def)
-{
-    if (warning_is_due(WARN_REPEATED_KEY_CHANGE, def->subject)) {
-        warning_say(WARN_REPEATED_KEY_CHANGE, def->subject,
-                    "%s: Debezium has repeated a change of a primary key, without the row's large "
-                    "values. If the source has given one of these keys to another row, a row may "
-                    "be missing or have the other's values: %s finds it. " CELL_WHOLE_ROWS
-                    " in the source prevents this",
-                    def->name, advice_command("compare").text);
-    }
-}
-
 /* The event has no key, so nothing keeps the table from getting it twice. Without `part`, a
  * position also goes back when transactions overlap. */
 static void warn_of_duplicates(struct topic_target *topic, const struct change *change,
@@ -64,8 +51,13 @@ void output_table_follow_repeats(const struct batch_run *run, struct tombstones 
     if (!row->lacks_values) {
         return;
     }
+    /* The insert of a repeated change of a key may find the old key in use again. */
     if (row->delete_follows && change_old_key(change->record).size >= 0) {
-        warn_of_repeated_key_change(topic->target->def);
+        row->op = ROW_SKIP;
+        row_refuse(row, "key",
+                   "Debezium has repeated a change of a primary key, without the row's large "
+                   "values, so the row could get those of another. " CELL_WHOLE_ROWS
+                   " in the source prevents this");
     }
     row->delete_follows |= tombstones_follow(tombstones, run->records, change->record);
 }

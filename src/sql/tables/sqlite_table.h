@@ -30,10 +30,6 @@ MUST_CHECK bool sqlite_table_describe(struct sqlite_tables *tables, const char *
 
 struct table_catalog sqlite_tables_catalog(struct sqlite_tables *tables);
 
-/* For a table with FORM_MIXED_KEYS: warns if it has keys in two forms. */
-void sqlite_table_warn_of_two_forms(const struct sqlite_tables *tables,
-                                    const struct table_def *def);
-
 /* [txn] Creates the target's table, or its new columns, or else widens its columns. Without
  * output.create.tables a missing table gets only the kafka_* columns. */
 MUST_CHECK bool sqlite_table_run_ddl(struct sqlite_tables *tables, struct target *target,

@@ -278,31 +278,6 @@ struct table_catalog sqlite_tables_catalog(struct sqlite_tables *tables)
         .arg = tables, .describe = catalog_describe, .has_values = catalog_has_values};
 }
 
-void sqlite_table_warn_of_two_forms(const struct sqlite_tables *tables, const struct table_def *def)
-{
-    const struct user_sql *sql = tables->sql;
-    const struct table_key *key = table_def_primary(def);
-    const char *odd = "k IN ('true', 'false') OR k GLOB '*[0-9].*0'";
-
-    if (key != NULL && key->count == 1) {
-        odd = (def->form & FORM_WHOLE_KEY) ? "k NOT GLOB '{*'" : "k GLOB '{\"schema\":*'";
-    }
-    for (size_t i = 0; key != NULL && i < key->count; i++) {
-        const struct column *column = &def->columns[key->columns[i]];
-
-        if (column->source == FROM_FIELD &&
-            catalog_finds(sql->ledger, sqlite3_mprintf("SELECT %s AS k FROM %s WHERE typeof(k) = "
-                                                       "'text' AND (%s)",
-                                                       column->sql_name, def->name, odd))) {
-            warning_say(WARN_TWO_KEY_FORMS, def->subject,
-                        "the table %s may have duplicate rows: two releases have written the keys "
-                        "in its column %s in different forms. To fill it again: %s",
-                        def->name, column->name, advice_command("restart-from-beginning").text);
-            return;
-        }
-    }
-}
-
 /* ---- new tables and columns ---- */
 
 static bool catalog_add_columns(struct sqlite_tables *tables, const struct target *target,

@@ -22,7 +22,6 @@ struct sqlite_table {
     /* Their text depends on these three. */
     const struct table_key *key;
     bool is_retry;
-    bool spares_marked;
     bool is_one_partition;
 
     sqlite3_stmt *statements[TABLE_STATEMENTS];

@@ -49,13 +49,11 @@ static struct sqlite_writer writer_begin(struct sqlite_tables *tables, const str
     }
     table = &tables->items[target->index];
     is_one_partition &= is_retry; /* only a retry's version guard uses it */
-    if (table->key != row->key || table->spares_marked != row->spares_marked ||
-        table->is_retry != is_retry || table->is_one_partition != is_one_partition) {
+    if (table->key != row->key || table->is_retry != is_retry ||
+        table->is_one_partition != is_one_partition) {
         sqlite_table_forget(tables, target);
-        *table = (struct sqlite_table){.key = row->key,
-                                       .is_retry = is_retry,
-                                       .spares_marked = row->spares_marked,
-                                       .is_one_partition = is_one_partition};
+        *table = (struct sqlite_table){
+            .key = row->key, .is_retry = is_retry, .is_one_partition = is_one_partition};
     }
     return (struct sqlite_writer){.sql = sql,
                                   .settings = &tables->targets->config->table,
@@ -234,8 +232,8 @@ static char *statement_text(const struct sqlite_writer *writer, enum table_state
     const struct table_def *def = writer->def;
     const char *version = writer->settings->version;
     char *is_own_row = mem_print("?%zu", 2 * def->count + 2);
-    struct version_guard guard = {.is_retry = writer->table->is_retry,
-                                  .spares_marked = writer->table->spares_marked,
+    struct version_guard guard = {.is_ledger = true,
+                                  .is_retry = writer->table->is_retry,
                                   .is_own_row = is_own_row,
                                   .is_one_partition = writer->table->is_one_partition};
     struct buffer text = {0};

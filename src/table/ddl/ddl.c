@@ -508,6 +508,60 @@ const char *ddl_add_change(struct ddl *ddl, const struct dialect *dialect, struc
     return NULL;
 }
 
+/* It is a text, unless one of the first keys isn't. */
+static void ddl_add_record_key(struct ddl *ddl, const struct dialect *dialect, struct bytes key)
+{
+    const char *name = column_source_name(FROM_KEY);
+    struct ddl_column *column = ddl_find(ddl, name, strlen(name), dialect);
+
+    if (text_valid(key.at, (size_t)key.size) != (size_t)key.size ||
+        memchr(key.at, '\0', (size_t)key.size) != NULL) {
+        (void)ddl_add_part(ddl, NULL, dialect, FROM_KEY);
+    } else if (column != NULL && !column->is_part) {
+        *column = (struct ddl_column){.name = column->name, .kind = FIELD_TEXT, .is_part = true};
+    }
+}
+
+void ddl_add_origin(struct ddl *ddl, const struct dialect *dialect, const struct field_map *map,
+                    const struct table_settings *settings, const struct change *change,
+                    bool is_shared)
+{
+    const bool is_copy = change->is_debezium || settings->types == TABLE_TYPES_DEBEZIUM;
+    bool has_key = false;
+
+    if (settings->rules == TABLE_RULES_APPEND || settings->rules == TABLE_RULES_JDBC ||
+        yyjson_obj_size(change->row.json) == 0 || !ddl_has_columns(ddl)) {
+        return;
+    }
+    for (size_t i = 0; i < ddl->count; i++) {
+        has_key |= ddl->columns[i].is_key && ddl->columns[i].kind != FIELD_ANY;
+    }
+    if (!has_key) {
+        /* The key may repeat an excluded field. */
+        if (!is_copy && change->record->key.size > 0 && !change_part_is_null(&change->key) &&
+            (map == NULL || !map->may_exclude)) {
+            ddl_add_record_key(ddl, dialect, change->record->key);
+        }
+        return;
+    }
+    if (is_copy) {
+        /* Two source tables may have equal keys. */
+        if (is_shared && yyjson_obj_get(change->key.json, CHANGE_ROUTER_FIELD) == NULL &&
+            (map == NULL || map->key_fields.count == 0) &&
+            ddl_add_part(ddl, NULL, dialect, FROM_TOPIC)) {
+            ddl_find(ddl, "kafka_topic", strlen("kafka_topic"), dialect)->is_key = true;
+        }
+        return;
+    }
+    ddl->has_guessed_key = settings->key == TABLE_KEY_AUTO && settings->version == NULL &&
+                           settings->upsert == TABLE_UPSERT_REPLACE &&
+                           settings->deletes != TABLE_DELETES_MARK;
+    for (enum column_source source = is_shared ? FROM_TOPIC : FROM_PARTITION;
+         source <= FROM_TIMESTAMP; source++) {
+        (void)ddl_add_part(ddl, NULL, dialect, source);
+    }
+}
+
 bool ddl_has_columns(const struct ddl *ddl)
 {
     for (size_t i = 0; i < ddl->count; i++) {

@@ -16,12 +16,13 @@
 struct ddl {
     struct ddl_column *columns;
     size_t count;
-    size_t taken;        /* of the dialect's columns_max, by the table as it is */
-    bool has_record;     /* the key was taken from a record already */
-    bool is_for_columns; /* the table exists: ALTER TABLE */
-    bool is_appended;    /* output.table.rules = append */
-    const char *untyped; /* a column whose field Debezium sends without its type; NULL = none */
-    bool is_of_mysql;    /* a record is from MySQL or MariaDB */
+    size_t taken;         /* of the dialect's columns_max, by the table as it is */
+    bool has_record;      /* the key was taken from a record already */
+    bool is_for_columns;  /* the table exists: ALTER TABLE */
+    bool is_appended;     /* output.table.rules = append */
+    const char *untyped;  /* a column whose field Debezium sends without its type; NULL = none */
+    bool is_of_mysql;     /* a record is from MySQL or MariaDB */
+    bool has_guessed_key; /* no setting has asked for the primary key */
 };
 
 void ddl_deinit(struct ddl *ddl);
@@ -40,6 +41,12 @@ void ddl_fill_older_rows(struct ddl *ddl, const struct table_def *def, const str
  * record lacks a field of output.table.key.fields, it adds nothing and returns that; else NULL. */
 const char *ddl_add_change(struct ddl *ddl, const struct dialect *dialect, struct field_map *map,
                            const struct table_settings *settings, const struct change *change);
+
+/* Call it after ddl_add_change. Adds the kafka_ columns without which the new table would lose the
+ * record's key, or mix up the records of one key. `is_shared`: several topics fill the table. */
+void ddl_add_origin(struct ddl *ddl, const struct dialect *dialect, const struct field_map *map,
+                    const struct table_settings *settings, const struct change *change,
+                    bool is_shared);
 
 /* Adds the column of output.table.deletes = mark. `def`: NULL = the table is missing. False: it
  * can't have that column. */

@@ -207,7 +207,6 @@ void table_def_free(struct table_def *def)
     table_def_forget_usual(def);
     free(def->columns);
     free(def->keys);
-    free(def->cache.serial_keys);
     free(def->cache.source_key.columns);
     yyjson_doc_free(def->doc);
     free(def->text);
@@ -234,6 +233,7 @@ void table_def_inherit(struct table_def *def, const struct table_def *old)
         return;
     }
     def->cache.has_used_source_key = old->cache.has_used_source_key;
+    def->cache.has_delete_events = old->cache.has_delete_events;
     for (size_t i = 0; i < def->count; i++) {
         struct column *column = &def->columns[i];
         const struct column *before = table_def_column(old, column->name, column->name_size, i);

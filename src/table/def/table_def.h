@@ -73,7 +73,7 @@ enum column_generation {
     GENERATED_STORED,     /* from other columns */
 };
 
-enum { COLUMN_NO_SIZE = -10000, SERIAL_KEYS_KEPT = 128 };
+enum { COLUMN_NO_SIZE = -10000 };
 
 struct column {
     const char *name;
@@ -121,11 +121,6 @@ enum table_order {
     ORDER_SINGLE, /* a trigger must see each row: one statement for each */
 };
 
-struct serial_key {
-    uint64_t number; /* plus 1 */
-    int64_t offset;  /* of its record */
-};
-
 /* A field that most records have at this position, for row_match_usual. */
 struct usual_field {
     char *name;
@@ -157,9 +152,10 @@ struct table_in_postgres {
 
 /* What the job has learned from the records. */
 struct table_cache {
-    struct table_key source_key;    /* the primary key without what partitioning has added */
-    bool has_used_source_key;       /* no setting has said whether that key finds the rows */
-    struct serial_key *serial_keys; /* SERIAL_KEYS_KEPT recent ones, for warn_of_serial; or NULL */
+    struct table_key source_key; /* the primary key without what partitioning has added */
+    bool has_used_source_key;    /* no setting has said whether that key finds the rows */
+    bool has_delete_events;      /* so a tombstone only repeats a delete */
+    bool has_plain_rows;         /* a record was no change event, or a flattened one */
     struct usual_field *usual_fields;
     size_t usual_count;
     const struct field_map *usual_map; /* the one that `usual_fields` hold for */

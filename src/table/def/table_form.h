@@ -21,7 +21,7 @@ enum table_form {
     FORM_PARSED_KEY = 1 << 7,     /* a string is a document, if a JSON column is the whole key */
     FORM_OWN_IDENTITY = 1 << 8,   /* an identity column gets no field, not even an event's */
     FORM_DELETED_FIELD = 1 << 9,  /* kafka_deleted is a column like any other */
-    FORM_MIXED_KEYS = 1 << 10, /* rows may have their keys in two forms; the job looks for that */
+    FORM_MIXED_KEYS = 1 << 10,    /* rows may have their keys in two forms */
     /* With output.table.rules = append. */
     FORM_SCHEMA_FIELD = 1 << 11,   /* kafka_schema is a column like any other */
     FORM_UNTYPED_UNIONS = 1 << 12, /* if a value is a union, its fields have no types */

@@ -1,11 +1,14 @@
 #include "table/row/later_events.h"
 
 #include "base/hash.h"
-#include "base/log.h"
 
 #include <search.h>
 
-#define WAY_OUT "A blocking snapshot brings the source's row; from PostgreSQL, so does repair"
+#define PARTLY_OUTDATED "a later record has replaced only a part of this one, which would undo it. "
+#define EXPIRED                                                                                    \
+    "the topic no longer has this record, and it may undo later ones that are gone, too. "
+#define EVENT_WAY_OUT  "A blocking snapshot brings the source's row. From PostgreSQL, repair does"
+#define RECORD_WAY_OUT "If its values are still right, send it to the topic again"
 
 struct retried_event {
     const struct row_history *history; /* NULL = not judged */
@@ -119,7 +122,8 @@ void later_events_note(struct later_events *later, const struct change *change,
     }
     history = history_find(later, history_name(record->range, row->key, row->cells));
     if (history != NULL && (row->op == ROW_WRITE || row->op == ROW_REPLACE)) {
-        *(row->lacks_values ? &history->patched : &history->written) = record->offset;
+        *(row->lacks_values || later->merges ? &history->patched : &history->written) =
+            record->offset;
     } else if (history != NULL) {
         history->deleted = record->offset;
         history->moved = change->new_key.json != NULL ? record->offset : history->moved;
@@ -186,8 +190,15 @@ static void spare_second_key(struct later_events *later, size_t record, size_t n
     }
 }
 
-void later_events_judge(struct later_events *later, size_t record, size_t next,
-                        struct table_def *def, const struct table_settings *settings,
+/* True: the rows tell which record has written them. A copy must also know of each delete. */
+static bool table_tells_later_records(const struct table_def *def, bool is_event)
+{
+    return def->parts[FROM_OFFSET] != NULL && def->parts[FROM_PARTITION] != NULL &&
+           (def->parts[FROM_DELETED] != NULL || !is_event);
+}
+
+void later_events_judge(struct later_events *later, size_t record, size_t next, bool is_event,
+                        const struct table_def *def, const struct table_settings *settings,
                         struct row *row)
 {
     const struct input_record *input = &later->retried->items[record];
@@ -195,11 +206,13 @@ void later_events_judge(struct later_events *later, size_t record, size_t next,
     const struct row_history *all;
     enum verdict verdict;
 
-    row->spares_marked = def->parts[FROM_DELETED] != NULL && !event->is_in_log;
     if (row->op == ROW_SKIP || row->op == ROW_TRUNCATE ||
-        (settings->key != TABLE_KEY_KEY && row_usual_key(def, settings) == NULL)) {
-        return; /* a truncate has its own rule, and a log of changes takes each event */
+        (settings->key != TABLE_KEY_KEY && row_usual_key(def, settings) == NULL &&
+         (row->key == NULL || row->key->is_primary)) ||
+        (row->key == NULL && !is_event)) {
+        return; /* a truncate has its own rule, and a log of changes takes each record */
     }
+    later->merges = settings->upsert == TABLE_UPSERT_MERGE && !is_event;
     all = history_ask(later, history_name(input->range, NULL, NULL));
     event->history = history_ask(later, history_name(input->range, row->key, row->cells));
     if (row->key != NULL && (row->op == ROW_MOVE || row->op == ROW_REPLACE)) {
@@ -213,40 +226,11 @@ void later_events_judge(struct later_events *later, size_t record, size_t next,
     if (later->is_due || event->is_outdated) {
         row->op = ROW_SKIP;
     } else if (verdict != IS_NEWEST || all->patched > input->offset) {
-        row_refuse(
-            row, "retry",
-            "a later event has replaced only a part of this one, which would undo it. " WAY_OUT);
-    } else if (!event->is_in_log) {
+        row_refuse(row, "retry",
+                   is_event ? PARTLY_OUTDATED EVENT_WAY_OUT : PARTLY_OUTDATED RECORD_WAY_OUT);
+    } else if (!event->is_in_log && !table_tells_later_records(def, is_event)) {
         /* Retention and compaction remove a record before the later ones of its key. */
-        warning_say(
-            WARN_EXPIRED_RETRY, def->subject,
-            "%s: the topic no longer has a retried event, so later ones of its row may be gone, "
-            "too. The event is written, and may undo them. " WAY_OUT,
-            def->name);
-    }
-}
-
-void later_events_judge_plain(struct later_events *later, size_t record, struct table_def *def,
-                              struct row *row)
-{
-    const struct input_record *input = &later->retried->items[record];
-    struct retried_event *event = &later->events[record];
-
-    row->spares_marked = def->parts[FROM_DELETED] != NULL && !event->is_in_log;
-    if (def->parts[FROM_DELETED] == NULL || row->op != ROW_WRITE || row->key == NULL) {
-        return;
-    }
-    (void)history_ask(later, history_name(input->range, NULL, NULL)); /* the range must be read */
-    event->history = history_ask(later, history_name(input->range, row->key, row->cells));
-    event->is_outdated = event->history->deleted > input->offset;
-    if (later->is_due || event->is_outdated) {
-        row->op = ROW_SKIP;
-    } else if (!event->is_in_log) {
-        warning_say(WARN_MARKED_ROW_STAYS, def->subject,
-                    "%s: the topic no longer has a retried record, so it can't tell whether a "
-                    "delete has followed. A row that is marked as deleted stays so, unless its "
-                    "kafka_ columns show that it is older",
-                    def->name);
+        row_refuse(row, "retry", is_event ? EXPIRED EVENT_WAY_OUT : EXPIRED RECORD_WAY_OUT);
     }
 }
 

@@ -1,7 +1,7 @@
-/* What has happened to the rows of retried change events since these were set aside. A deleted row
- * leaves no trace in its table, but the event's partition still tells.
+/* What has happened to the rows of retried records since these were set aside. A deleted row
+ * leaves no trace in its table, but the record's partition still tells.
  *
- *     a run: later_events_judge… ─► is_due ─► the run is rolled back
+ *     a run: later_events_judge ──► is_due ─► the run is rolled back
  *            ▲                                      │
  *            └── later_events_note for each record of the partitions, up to where the job is
  *
@@ -17,6 +17,7 @@ struct later_events {
     /* Private. */
     const struct records *retried;
     struct retried_event *events; /* one for each of them */
+    bool merges;                  /* a later write may leave a part of its row as it was */
     void *rows;                   /* a tree of tsearch */
 };
 
@@ -24,18 +25,13 @@ struct later_events {
 void later_events_init(struct later_events *later, const struct records *retried);
 void later_events_deinit(struct later_events *later); /* accepts zero */
 
-/* `row` fits, and is made of that retried record. It becomes ROW_SKIP if a later event has replaced
- * or deleted it, and gets a fault if one did in part. `next`: the record that the run takes after
- * it, if the two are a change of a key; else SIZE_MAX. */
-void later_events_judge(struct later_events *later, size_t record, size_t next,
-                        struct table_def *def, const struct table_settings *settings,
+/* `row` fits, and is made of that retried record. It becomes ROW_SKIP if a later record has
+ * replaced or deleted it. It gets a fault if one did in part, or if the partition may have lost
+ * such a record. `next`: the record that the run takes after it, if the two are a change of a key;
+ * else SIZE_MAX. `is_event`: the record is Debezium's. */
+void later_events_judge(struct later_events *later, size_t record, size_t next, bool is_event,
+                        const struct table_def *def, const struct table_settings *settings,
                         struct row *row);
-
-/* The same for a record that is no change event. It is judged only in a table with soft deletes,
- * and only a later delete outdates it. Both calls set row->spares_marked if the partition has lost
- * the record, and so may have lost such a delete. */
-void later_events_judge_plain(struct later_events *later, size_t record, struct table_def *def,
-                              struct row *row);
 
 /* True: records of that range were judged, so its partition must be read, from the range's first
  * offset on. */

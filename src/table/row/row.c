@@ -153,15 +153,9 @@ static bool make_ignored(struct row_builder *builder)
     return row->is_ignored;
 }
 
-static bool table_is_log(const struct table_def *def)
-{
-    return def->parts[FROM_VALUE] != NULL || table_def_column(def, "op", 2, 0) != NULL;
-}
-
 static bool make_new_row(struct row_builder *builder)
 {
     const struct table_def *def = builder->def;
-    const struct table_settings *settings = builder->source->settings;
     const enum change_op op = builder->change->op;
 
     if (def->is_jdbc && (op == CHANGE_TOMBSTONE || op == CHANGE_TRUNCATE)) {
@@ -170,12 +164,14 @@ static bool make_new_row(struct row_builder *builder)
         builder->row->is_ignored = true;
         return true;
     }
-    if (op != CHANGE_WRITE && settings->key == TABLE_KEY_AUTO && !table_is_log(def)) {
-        warning_say(WARN_CHANGE_AS_NEW_ROW, builder->def->subject,
-                    "%s: an update or a delete became a new row, as the table has no primary key "
-                    "that a record's key can fill. For a copy of the source, set output.table.key "
-                    "= key; for a log of changes, output.table.key = none",
-                    def->name);
+    if (op != CHANGE_WRITE && !row_builder_is_log(builder)) {
+        return row_refuse_table(builder->row,
+                                "%s: an update or a delete would become a new row, as no key of "
+                                "the table finds its old one. For a copy of the source, give the "
+                                "table its source's key, and set output.table.key = key. For a log "
+                                "of changes in each of the job's tables, set: output.table.key = "
+                                "none",
+                                def->name);
     }
     builder->row->op = ROW_WRITE;
     builder->rules.is_log = true;
@@ -249,20 +245,60 @@ static bool make_without_key(struct row_builder *builder)
     return row_builder_fill_values(builder);
 }
 
-/* If the rest of a record's key changes, the delete and the insert mean one row. They may be in two
- * partitions, and then the delete or its tombstone may come last. */
-static void warn_of_partial_key(const struct row_builder *builder)
+static bool keys_are_equal(const struct row *row)
 {
-    struct table_def *def = builder->def;
+    for (size_t i = 0; i < row->key->count; i++) {
+        struct bytes a = row->cells[row->key->columns[i]].text;
+        struct bytes b = row->others[row->key->columns[i]].text;
 
-    if (!builder->source->is_one_partition && field_map_key(def) != NULL &&
-        yyjson_obj_size(builder->change->key.json) > builder->row->key->count) {
-        warning_say(WARN_PARTIAL_KEY, def->subject,
-                    "%s: a changed key may lose its row, since output.table.key.fields is only "
-                    "a part of it, and several partitions fill the table. Name the same fields "
-                    "in the connector's message.key.columns",
-                    def->name);
+        if (a.size != b.size || memcmp(a.at, b.at, (size_t)a.size) != 0) {
+            return false;
+        }
     }
+    return true;
+}
+
+/* If only the rest of a record's key changes, the delete and the insert mean one row. They may be
+ * in two partitions, and then the delete or its tombstone may come last. */
+static bool check_partial_key(struct row_builder *builder)
+{
+    const struct change_part *new_key = &builder->change->new_key;
+    struct row *row = builder->row;
+
+    if (!builder->source->is_one_partition && field_map_key(builder->def) != NULL &&
+        yyjson_obj_size(new_key->json) > row->key->count &&
+        row_builder_fill_key(builder, row->others, new_key, new_key) && keys_are_equal(row)) {
+        return row_refuse_table(row,
+                                "%s: a changed key may lose its row, since output.table.key.fields "
+                                "is only a part of it, and several partitions fill the table. Give "
+                                "the table the records' whole key, also in that setting",
+                                builder->def->name);
+    }
+    row->fault[0] = '\0';
+    return true;
+}
+
+/* The tombstone's key doesn't have all columns of the table's key. That is harmless if the settings
+ * say so, or if a delete event comes before each tombstone. */
+static bool make_tombstone_without_row(struct row_builder *builder)
+{
+    const struct table_def *def = builder->def;
+
+    builder->row->op = ROW_SKIP;
+    if (builder->finding == FIND_BY_VALUE || def->cache.has_delete_events ||
+        (row_builder_is_of_debezium(builder) && !def->cache.has_plain_rows)) {
+        return true;
+    }
+    if (change_part_is_null(&builder->change->key)) {
+        return row_builder_refuse(builder, "key", "missing");
+    }
+    return row_refuse_table(builder->row,
+                            "%s: a tombstone's key has only a part of the table's key, so it can "
+                            "delete no row. Give the records the table's whole key. To keep the "
+                            "rows, set: %s",
+                            def->name,
+                            def->parts[FROM_DELETED] != NULL ? "output.table.key = value"
+                                                             : "output.table.deletes = ignore");
 }
 
 /* Debezium sends a change of a primary key as a delete and an insert, and the insert doesn't have
@@ -275,8 +311,10 @@ static bool make_deletion(struct row_builder *builder)
 
     row->op = ROW_DELETE;
     if (!row_builder_fill_key(builder, row->cells, &change->key, &change->before)) {
-        row->op = ROW_SKIP;
-        return row->fault[0] == '\0';
+        return row->fault[0] == '\0' && make_tombstone_without_row(builder);
+    }
+    if (!check_partial_key(builder)) {
+        return false;
     }
     row_builder_warn_of_stand_in_key(builder);
     if (change->new_key.json != NULL && row_builder_can_move(builder, &change->new_key)) {
@@ -287,23 +325,9 @@ static bool make_deletion(struct row_builder *builder)
         row->fault[0] = '\0';
     }
     if (change->new_key.json != NULL) {
-        warn_of_partial_key(builder);
         row_builder_mark_toast_in_before(builder);
     }
     return row_builder_fill_deletion(builder, builder->row->cells);
-}
-
-static bool keys_are_equal(const struct row *row)
-{
-    for (size_t i = 0; i < row->key->count; i++) {
-        struct bytes a = row->cells[row->key->columns[i]].text;
-        struct bytes b = row->others[row->key->columns[i]].text;
-
-        if (a.size != b.size || memcmp(a.at, b.at, (size_t)a.size) != 0) {
-            return false;
-        }
-    }
-    return true;
 }
 
 /* An update may change a key column that comes from the value. Then `before` identifies the old
@@ -362,6 +386,8 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
     if (change->event == NULL && !(def->form & FORM_KEEPS_ENVELOPE)) {
         row_builder_read_flat_delete(&builder);
     }
+    def->cache.has_delete_events |= change->op == CHANGE_DELETE;
+    def->cache.has_plain_rows |= change->op == CHANGE_WRITE && change->event == NULL;
     if (make_ignored(&builder)) {
         return true;
     }

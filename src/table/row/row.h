@@ -69,7 +69,6 @@ struct row {
     bool is_ignored;             /* a ROW_SKIP that the settings ask for */
     bool lacks_values;           /* a cell is CELL_UNAVAILABLE */
     bool has_misfit;             /* only kafka_raw has a field, as its column refuses the value */
-    bool spares_marked;          /* as in struct version_guard; later_events.h sets this */
     bool delete_follows;         /* so without an old row it is left out; the caller sets this */
 
     /* The names of the record's fields that have no column, and aren't excluded. */

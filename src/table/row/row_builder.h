@@ -75,8 +75,8 @@ void row_builder_mark_toast_in_before(struct row_builder *builder);
 const struct table_key *row_builder_source_key(struct row_builder *builder,
                                                const struct table_key *key);
 
-/* For an update or a delete whose key has columns that the record's key lacks: warns if the event
- * may not tell their old values. False: the source's key has lost one; the record is refused. */
+/* For an update or a delete whose key has columns that the record's key lacks. False: the event
+ * doesn't tell their old values; the record is refused. */
 bool row_builder_check_key(struct row_builder *builder);
 
 /* True: the record is an update that would look the same if it had changed its row's key. */
@@ -97,6 +97,12 @@ struct field row_part_field(const struct table_def *def, const struct change_par
 
 /* Sets `finding` and row->key. */
 bool row_builder_choose_key(struct row_builder *builder);
+
+/* True: the settings or the table's columns say that even a delete is a row of its own. */
+bool row_builder_is_log(const struct row_builder *builder);
+
+/* As change->is_debezium. For a tombstone without headers, the records before it tell. */
+bool row_builder_is_of_debezium(const struct row_builder *builder);
 
 /* For either half of a change of a key. True: the delete moves the row to `new_key`, before the
  * insert comes. */

@@ -420,9 +420,6 @@ bool row_builder_fill_values(struct row_builder *builder)
         } else {
             ok = row_builder_fill_field(builder, &row->cells[i], column, row->fields[i]);
         }
-        if (ok && row_builder_is_version(builder, column)) {
-            cell_note_version(&row->cells[i], builder->def, column);
-        }
     }
     return ok;
 }

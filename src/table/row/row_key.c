@@ -1,12 +1,15 @@
 /* Which of the table's keys identifies a record's row (output.table.key).
  *
- *     auto    the primary key, unless the database generates it or it has kafka_offset
+ *     auto    the primary key, unless the database generates it or it has kafka_offset. Then a
+ *             change event takes the unique index that has the fields of its key
  *     key     the primary key or the unique index that has the fields of the record's key
  *     value   the primary key, or the only unique index
- *     none    no key: each record is a new row */
+ *     none    no key: each record is a new row
+ *
+ * With `auto`, the topic waits as soon as the key, the value and the table disagree. */
 #include "table/row/row_builder.h"
 
-#include "base/log.h"
+#include "base/strbuf.h"
 #include "protocol/rows.h"
 #include "table/def/table_form.h"
 
@@ -118,46 +121,15 @@ static const char *key_surplus_field(const struct row_builder *builder, const st
     return NULL;
 }
 
-/* With `auto`, warns of a key field that isn't in the primary key. A single key column that matches
- * no field gets the whole key, so nothing is lost there. */
-static void warn_of_surplus_field(const struct row_builder *builder, const struct table_key *key)
+/* The unique index or primary key that has the fields of the record's key; NULL = there is none. */
+static const struct table_key *key_fitting(const struct row_builder *builder)
 {
-    struct table_def *def = builder->def;
-    const struct change_part *part = &builder->change->key;
-    const char *surplus = yyjson_obj_size(part->json) > 1 ? key_surplus_field(builder, key) : NULL;
-
-    if (surplus == NULL ||
-        (key->count == 1 &&
-         row_part_field(def, part, &def->columns[key->columns[0]]).json == NULL)) {
-        return;
+    for (size_t i = 0; i < builder->def->key_count; i++) {
+        if (key_fits(builder, &builder->def->keys[i], &builder->change->key)) {
+            return &builder->def->keys[i];
+        }
     }
-    warning_say(WARN_SURPLUS_KEY_FIELD, def->subject,
-                "%s: a record's key has the field %.63s, which the primary key lacks. So records "
-                "that differ only there take each other's place",
-                def->name, surplus);
-}
-
-/* The settings may name a part of a record's key on purpose. But Debezium's key is the source's
- * primary key, so several rows of the source may have the same part. */
-static void warn_of_wider_key(const struct row_builder *builder, const struct table_key *key)
-{
-    const struct table_def *def = builder->def;
-    const struct change_part *part = &builder->change->key;
-    const struct column *first = &def->columns[key->columns[0]];
-    const char *surplus;
-
-    if (!builder->change->is_debezium || yyjson_obj_size(part->json) <= key->count ||
-        !warning_is_due(WARN_MERGED_ROWS, def->subject)) {
-        return;
-    }
-    surplus = key_surplus_field(builder, key);
-    if (surplus != NULL && row_part_name(def, part, first) != NULL) {
-        warning_say(WARN_MERGED_ROWS, def->subject,
-                    "%s: Debezium's key has the field %.63s, which the table's key lacks. Rows "
-                    "that differ only there become one row. If the source can have such rows, fill "
-                    "a new table that has the whole key, also in output.table.key.fields",
-                    def->name, surplus);
-    }
+    return NULL;
 }
 
 /* The key of output.table.key.fields, the primary key, or the only unique index; NULL = none. */
@@ -195,22 +167,102 @@ static const char *surplus_advice(const struct row_builder *builder, const char 
 
     if (alike != NULL &&
         table_key_has(builder->row->key, (size_t)(alike - builder->def->columns))) {
-        return "a field of the record's key whose column has other capitals. Names are "
-               "case-sensitive: rename the table's columns as the fields are written";
+        return "Its column has other capitals. Names are case-sensitive: rename the table's "
+               "columns as the fields are written";
     }
     if (change->event != NULL && image != NULL && yyjson_obj_get(image, field) == NULL) {
-        return "a transform has added this field to the key. Add such a column to the primary key. "
+        return "A transform has added this field to the key. Add such a column to the primary key. "
                "If no two source tables share a key, key.enforce.uniqueness=false omits the field";
     }
-    return "a field of the record's key that the table's key lacks. Give the table the primary key "
-           "that its source has now";
+    return "Give the table the primary key that its source has now";
+}
+
+/* Ends with the statement that widens the primary key, where there is one. Otherwise it ends with
+ * the setting that accepts the table's key. */
+static bool refuse_surplus_field(struct row_builder *builder, const char *field)
+{
+    const struct table_def *def = builder->def;
+    const struct table_key *key = builder->row->key;
+    const struct column *added = table_def_field_column(def, field, strlen(field), 0);
+    const char *named = builder->source->settings->key_fields;
+    struct buffer columns = {0};
+    struct buffer fields = {0};
+    struct buffer line = {0};
+
+    strbuf_add(&fields, "%s", named != NULL ? named : "");
+    for (size_t i = 0; i < key->count; i++) {
+        const struct column *column = &def->columns[key->columns[i]];
+        yyjson_val *name = row_part_name(def, &builder->change->key, column);
+
+        strbuf_list(&columns, ", ", "%s", column->sql_name);
+        strbuf_list(&fields, ", ", "%s.%s", builder->change->topic,
+                    name != NULL ? change_json_name(name) : column->name);
+    }
+    if (added != NULL && key->is_primary && def->postgres.primary_name != NULL) {
+        char *constraint = strbuf_quote(def->postgres.primary_name, '"');
+
+        strbuf_add(&line,
+                   ". Otherwise run: ALTER TABLE %s DROP CONSTRAINT %s, ADD PRIMARY KEY (%s, %s)",
+                   def->postgres.primary_table, constraint, columns.at, added->sql_name);
+        free(constraint);
+    }
+    row_refuse_table(builder->row,
+                     "%s: a record's key has the field %.63s, which the table's key lacks, so "
+                     "different keys would share one row. %s. If they shall share it, set "
+                     "output.table.key = key and output.table.key.fields = %s%s",
+                     def->name, field, surplus_advice(builder, field), fields.at,
+                     strbuf_text(&line));
+    buffer_deinit(&columns);
+    buffer_deinit(&fields);
+    buffer_deinit(&line);
+    return false;
+}
+
+/* False: the record's key has a field that row->key lacks. With `auto`, a key of one field may
+ * only choose the record's partition, and a single column that matches no field gets the whole key.
+ * Neither holds once the source has changed its key. */
+static bool check_surplus_field(struct row_builder *builder)
+{
+    const struct table_def *def = builder->def;
+    const struct table_key *key = builder->row->key;
+    const struct change_part *part = &builder->change->key;
+    const struct source_table *source = builder->source->table;
+    const bool is_auto = builder->source->settings->key == TABLE_KEY_AUTO;
+    const bool is_single = yyjson_obj_size(part->json) <= 1;
+    const struct source_field *field;
+    const char *surplus;
+
+    if (is_auto && is_single && !builder->change->is_debezium) {
+        return true;
+    }
+    surplus = key_surplus_field(builder, key);
+    if (surplus == NULL) {
+        return true;
+    }
+    field = source != NULL ? source_table_field(source, surplus) : NULL;
+    if (is_auto && (field == NULL || !field->has_joined_key) &&
+        (is_single || (key->count == 1 &&
+                       row_part_field(def, part, &def->columns[key->columns[0]]).json == NULL))) {
+        return true;
+    }
+    /* The event may be from before the source changed its key. Such events must be set aside. */
+    if (builder->change->is_debezium && source != NULL && source->connector != NULL &&
+        (!strlist_has(&source->key, surplus) ||
+         (!is_auto && (field == NULL || !field->has_joined_key)))) {
+        char *why = mem_print("a field of the record's key that the table's key lacks. %s",
+                              surplus_advice(builder, surplus));
+
+        row_refuse(builder->row, surplus, why);
+        free(why);
+        return false;
+    }
+    return refuse_surplus_field(builder, surplus);
 }
 
 static bool choose_by_record_key(struct row_builder *builder)
 {
     const struct table_def *def = builder->def;
     const struct change *change = builder->change;
-    const char *surplus;
 
     if (change_part_is_null(&change->key) && (change->is_debezium || def->key_count == 0)) {
         builder->finding = FIND_BY_BEFORE;
@@ -218,25 +270,40 @@ static bool choose_by_record_key(struct row_builder *builder)
     }
     builder->finding = FIND_BY_KEY;
     builder->row->key = field_map_key(def);
-    if (builder->row->key != NULL) {
-        warn_of_wider_key(builder, builder->row->key);
-        return true;
+    if (builder->row->key == NULL && def->key_count > 1) {
+        builder->row->key = key_fitting(builder);
     }
-    for (size_t i = 0; def->key_count > 1 && i < def->key_count; i++) {
-        if (key_fits(builder, &def->keys[i], &change->key)) {
-            builder->row->key = &def->keys[i];
-            return true;
-        }
+    if (builder->row->key != NULL) {
+        return true;
     }
     builder->row->key = key_only(def);
     if (builder->row->key == NULL) {
-        return row_builder_refuse(
-            builder, "key",
-            "the table has no primary key, and no unique index of the key's fields");
+        return row_refuse_table(builder->row,
+                                "%s: the table has no primary key, and no unique index of the "
+                                "key's fields. Give it one. For a row for each record, set: "
+                                "output.table.key = none",
+                                def->name);
     }
-    surplus = key_surplus_field(builder, builder->row->key);
-    return surplus == NULL ||
-           row_builder_refuse(builder, surplus, surplus_advice(builder, surplus));
+    return check_surplus_field(builder);
+}
+
+bool row_builder_is_log(const struct row_builder *builder)
+{
+    const struct table_def *def = builder->def;
+    const struct table_key *primary = table_def_primary(def);
+
+    return builder->source->settings->key == TABLE_KEY_NONE || def->parts[FROM_VALUE] != NULL ||
+           table_def_column(def, "op", 2, 0) != NULL ||
+           (primary != NULL && key_has_source(def, primary, FROM_OFFSET));
+}
+
+bool row_builder_is_of_debezium(const struct row_builder *builder)
+{
+    const struct source_table *source = builder->source->table;
+
+    return builder->change->is_debezium || (builder->change->op == CHANGE_TOMBSTONE &&
+                                            (builder->def->cache.has_delete_events ||
+                                             (source != NULL && source->connector != NULL)));
 }
 
 const struct table_key *row_usual_key(const struct table_def *def,
@@ -271,18 +338,23 @@ bool row_builder_choose_key(struct row_builder *builder)
     row->key = row_usual_key(builder->def, builder->source->settings);
     if (setting == TABLE_KEY_VALUE) {
         builder->finding = FIND_BY_VALUE;
-        if (row->key != NULL) {
-            warn_of_wider_key(builder, row->key);
-        }
         return row->key != NULL ||
-               row_builder_refuse(builder, "output.table.key = value",
-                                  "the table needs a primary key, or one unique index");
+               row_refuse_table(row,
+                                "%s: with output.table.key = value, the table needs a primary key, "
+                                "or one unique index. For a row for each record, set: "
+                                "output.table.key = none",
+                                builder->def->name);
     }
     builder->finding = row->key != NULL ? FIND_BY_KEY : FIND_NOTHING;
     if (primary != NULL && key_has_source(builder->def, primary, FROM_OFFSET)) {
         row->key = key_of_a_record(builder, primary);
     } else if (row->key != NULL) {
-        warn_of_surplus_field(builder, row->key);
+        return check_surplus_field(builder);
+    } else if (row_builder_is_of_debezium(builder) && !row_builder_is_log(builder)) {
+        /* A generated primary key may number the rows of a history. */
+        row->key = key_fitting(builder);
+        row->key = row->key == primary ? NULL : row->key;
+        builder->finding = row->key != NULL ? FIND_BY_KEY : FIND_NOTHING;
     }
     return true;
 }
@@ -344,61 +416,45 @@ static bool key_is_same_number(const char *key_text, yyjson_val *value)
            !islessgreater(strtod(key_text, NULL), strtod(number, NULL));
 }
 
-/* Warns if the record's key and value disagree about a key column. `key_text`: the key's side. If
- * the settings have chosen the key, that is no sign of a wrong copy. */
-static void warn_of_contradiction(const struct row_builder *builder, const struct column *column,
-                                  const char *key_text)
+/* With `auto`: false if the record's key and value disagree about a key column. `field`: the key's
+ * field for that column; NULL = the column gets the whole key. In a change event the two agree, but
+ * a transform that flattens it may end that. */
+static bool check_key_agrees(struct row_builder *builder, const struct column *column,
+                             yyjson_val *field)
 {
-    yyjson_val *value = builder->row->fields[column - builder->def->columns].json;
-    const char *value_text = scalar_text(value);
-    const bool is_auto = builder->source->settings->key == TABLE_KEY_AUTO;
+    const struct table_def *def = builder->def;
+    const struct change *change = builder->change;
+    yyjson_val *value = builder->row->fields[column - def->columns].json;
+    const char *key_text = change->key.text.at;
 
-    if (key_text != NULL && value_text != NULL && strcmp(key_text, value_text) != 0 &&
-        !key_is_same_number(key_text, value)) {
-        warning_say(is_auto ? WARN_CONTRADICTED_KEY : WARN_CHOSEN_KEY, builder->def->subject,
-                    "%s: a record's key is %.60s, but its value has %s = %.60s. The key counts. If "
-                    "the value's field identifies the row, set output.table.key = value. To keep "
-                    "both, rename that field before it reaches the topic",
-                    builder->def->name, key_text, column->name, value_text);
+    if (builder->source->settings->key != TABLE_KEY_AUTO || change->event != NULL ||
+        change->row.json == NULL || (field == NULL && (def->form & FORM_WHOLE_KEY))) {
+        return true;
     }
-}
-
-/* A serial column is mostly meant to number the rows, not to take the record's key. So warn when
- * two records have the same key. Their offsets must differ: a batch may run more than once. */
-static void warn_of_serial(const struct row_builder *builder, const struct column *column,
-                           const char *key_text)
-{
-    struct table_def *def = builder->def;
-    bool is_serial =
-        !def->dialect->is_ledger &&
+    if (field != NULL || change->key.text.size < 0) {
+        key_text = scalar_text(field != NULL ? field : change->key.json);
+    }
+    if (key_text != NULL && scalar_text(value) != NULL &&
+        strcmp(key_text, scalar_text(value)) != 0 && !key_is_same_number(key_text, value)) {
+        return row_refuse_table(builder->row,
+                                "%s: a record's key differs from its value's field for the column "
+                                "%s. If the record's key identifies the row, set output.table.key "
+                                "= key. If that field does, set: output.table.key = value",
+                                def->name, column->name);
+    }
+    /* A serial column is mostly meant to number the rows, not to take the record's key. */
+    if (change->key.json == NULL && !change->is_debezium && !def->dialect->is_ledger &&
+        (value == NULL || yyjson_is_null(value)) &&
         (column->generation == GENERATED_BY_DEFAULT ||
-         (column->default_expr != NULL && strstr(column->default_expr, "nextval(") != NULL));
-    uint64_t number;
-    struct serial_key *seen;
-    int64_t offset = builder->change->record->offset;
-
-    if (!is_serial || row_part_field(def, &builder->change->row, column).json != NULL) {
-        return;
+         (column->default_expr != NULL && strstr(column->default_expr, "nextval(") != NULL))) {
+        return row_refuse_table(builder->row,
+                                "%s: the serial column %s would get the record's key, so records "
+                                "with equal keys would replace each other. If they shall, set "
+                                "output.table.key = key. For a row for each record, set: "
+                                "output.table.key = none",
+                                def->name, column->name);
     }
-    if (def->cache.serial_keys == NULL) {
-        def->cache.serial_keys = mem_array(SERIAL_KEYS_KEPT, sizeof(*def->cache.serial_keys));
-    }
-    number = strtoull(key_text, NULL, 10);
-    seen = &def->cache.serial_keys[number % SERIAL_KEYS_KEPT];
-    if (seen->number == number + 1 && seen->offset != offset) {
-        warning_say(WARN_SERIAL_KEY, def->subject,
-                    "%s: records with the same key take each other's place, as the serial column "
-                    "%s gets the record's key. If each record shall be a new row, set "
-                    "output.table.key = none; else output.table.key = key",
-                    def->name, column->name);
-    }
-    *seen = (struct serial_key){.number = number + 1, .offset = offset};
-}
-
-/* In a change event, key and row agree. A transform that flattens it may end that. */
-static bool may_warn_of_key(const struct row_builder *builder)
-{
-    return builder->change->event == NULL && builder->change->row.json != NULL;
+    return true;
 }
 
 /* ---- the key's cells ---- */
@@ -415,17 +471,9 @@ static const char *fill_whole_key(struct row_builder *builder, struct cell *cell
     if (builder->def->form & FORM_WHOLE_KEY) {
         return cell_fill_text(cell, builder->def, column, true, record_key);
     }
-    if (may_warn_of_key(builder)) {
-        warn_of_contradiction(builder, column,
-                              key->text.size < 0 ? scalar_text(key->json) : key->text.at);
-    }
     if (key->text.size < 0) {
         return cell_fill(cell, &builder->rules, column, true,
                          (struct field){.json = key->json, .type = key->type});
-    }
-    if (may_warn_of_key(builder) && key->json == NULL && !builder->change->is_debezium &&
-        builder->source->settings->key == TABLE_KEY_AUTO) {
-        warn_of_serial(builder, column, key->text.at);
     }
     if (key->json != NULL || key->type == NULL || key->type->kind < FIELD_BYTES) {
         return cell_fill_text(cell, builder->def, column, true, key->text);
@@ -471,8 +519,13 @@ static bool fill_key_column(struct row_builder *builder, struct cell *cell, stru
     if (!(is_only && (def->form & FORM_WHOLE_KEY))) {
         field = row_part_field(def, key, column);
     }
-    if (field.json != NULL && key == &builder->change->key && may_warn_of_key(builder)) {
-        warn_of_contradiction(builder, column, scalar_text(field.json));
+    if (field.json == NULL && is_only && !(def->form & FORM_WHOLE_KEY) &&
+        row_part_name(def, key, column) != NULL) {
+        return row_builder_refuse(builder, column->name,
+                                  "null in the record's key, so it identifies no row");
+    }
+    if ((field.json != NULL || is_only) && !check_key_agrees(builder, column, field.json)) {
+        return false;
     }
     if (field.json == NULL && !is_only) {
         field = row_part_field(def, value, column);

@@ -157,16 +157,37 @@ static bool json_is_zero(yyjson_val *json)
     return text[strspn(text, "0.:-TZ")] == '\0' || strcmp(text, "AA==") == 0;
 }
 
-static bool builder_may_lack_old_value(const struct row_builder *builder,
-                                       const struct column *column)
+/* True: `before` has a value outside the record's key that can be no stand-in. */
+static bool builder_has_old_row(const struct row_builder *builder)
+{
+    const struct change *change = builder->change;
+    yyjson_obj_iter names = yyjson_obj_iter_with(change->before.json);
+
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        const char *text = change_json_name(name);
+        const struct field_type *type = field_type_member(change->before.type, text);
+        yyjson_val *value = yyjson_obj_iter_get_val(name);
+
+        if ((yyjson_is_raw(value) || yyjson_is_str(value)) && !json_is_zero(value) &&
+            (type == NULL || !type->has_default) &&
+            yyjson_obj_get(change->key.json, text) == NULL && strncmp(text, "__", 2) != 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* An update has a `before` hardly ever without REPLICA IDENTITY FULL, so a zero is true there. */
+static bool builder_lacks_old_value(const struct row_builder *builder, const struct column *column)
 {
     const struct change *change = builder->change;
     struct field old = row_part_field(builder->def, &change->before, column);
 
     if (change->op == CHANGE_UPDATE) {
-        return old.json == NULL || json_is_zero(old.json);
+        return old.json == NULL;
     }
-    return json_is_zero(old.json) || (old.type != NULL && old.type->has_default);
+    return (json_is_zero(old.json) || (old.type != NULL && old.type->has_default)) &&
+           !builder_has_old_row(builder);
 }
 
 bool row_builder_check_key(struct row_builder *builder)
@@ -183,27 +204,15 @@ bool row_builder_check_key(struct row_builder *builder)
     }
     for (size_t i = 0; i < key->count; i++) {
         const struct column *column = &def->columns[key->columns[i]];
-        const struct source_field *field;
 
-        if (column->source != FROM_FIELD || builder_key_has(builder, key->columns[i]) ||
-            !change_is_from_postgres(change) || !builder_may_lack_old_value(builder, column)) {
-            continue;
-        }
-        field = row_source_field(builder->source->table, builder->def, column);
-        /* A zero in an update's `before` is more likely true, from REPLICA IDENTITY FULL. */
-        if (field != NULL && field->has_left_key &&
-            builder->source->settings->key == TABLE_KEY_KEY &&
-            (change->op == CHANGE_DELETE || change->before.json == NULL)) {
+        if (column->source == FROM_FIELD && !builder_key_has(builder, key->columns[i]) &&
+            change_is_from_postgres(change) && builder_lacks_old_value(builder, column)) {
             return row_builder_refuse(builder, column->name,
-                                      "a column of the table's key that the record's key has lost. "
-                                      "Give the table the primary key that its source has now");
+                                      "a column of the table's key that the record's key lacks, "
+                                      "and the event doesn't tell its old value. Give the table "
+                                      "the primary key that its source has now. For later events, "
+                                      "REPLICA IDENTITY FULL in the source helps, too");
         }
-        warning_say(WARN_UNKNOWN_OLD_KEY, def->subject,
-                    "%s: the table's key has the column %s, which the records' key lacks, and "
-                    "an event may not tell its old value. Then a delete misses its row, and an "
-                    "update of that column adds a row. Give the table its source's primary "
-                    "key, or set REPLICA IDENTITY FULL in the source",
-                    def->name, column->name);
     }
     return true;
 }
@@ -224,9 +233,7 @@ bool row_builder_may_hide_key_change(const struct row_builder *builder)
     for (size_t i = 0; type != NULL && i < type->count && required < 2; i++) {
         required += type->members[i].is_required ? 1 : 0;
     }
-    /* A column that the records' key lacks has its own warning. */
     return (type == NULL || required >= 2) && yyjson_obj_size(change->key.json) > 0 &&
-           warning_is_due(WARN_UNKNOWN_OLD_KEY, builder->def->subject) &&
            change_is_from_postgres(change);
 }
 
@@ -234,11 +241,10 @@ void row_warn_of_spared(struct table_def *def, const char *topic)
 {
     char shown[TEXT_SHOWN_SIZE];
 
-    warning_say(WARN_SPARED_ROWS, def->subject,
-                "%s: a truncate has left the rows of other topics, such as '%s'. If that is "
-                "an earlier topic of the same source table, delete the rows that have it in "
-                "kafka_topic. See oncesink-events(7), Several sources in one table",
-                def->name, text_shown(topic, shown));
+    log_notice("%s: a truncate has left the rows of other topics, such as '%s'. If that is "
+               "an earlier topic of the same source table, delete the rows that have it in "
+               "kafka_topic. See oncesink-events(7), Several sources in one table",
+               def->name, text_shown(topic, shown));
 }
 
 void row_warn_of_no_row(struct table_def *def)

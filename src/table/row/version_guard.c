@@ -11,6 +11,110 @@ static char *version_guard_not_lower(const struct column *column, const char *va
     return mem_print("(%s.%s >= t.%s) IS NOT FALSE", values, column->sql_name, column->sql_name);
 }
 
+/* ---- versions that may be texts ---- */
+
+#define TWO_LENGTHS "output.table.version: texts of different lengths have no order. The row has "
+#define ISO_PATTERN                                                                                \
+    "^[0-9]{4}-[0-9]{2}-[0-9]{2}[T ][0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]+)?(Z|[+-][0-9:]{2,5})?$"
+
+/* SQL about one version. */
+struct version_sql {
+    char *text;
+    char *is_text;
+    char *digits; /* a row value that sorts as the number does */
+    char *is_time;
+    char
+        *time; /* the same for a time. Its fraction stands apart: neither database keeps 9 digits */
+};
+
+static struct version_sql version_sql_new(const struct version_guard *guard, const char *table)
+{
+    const char *name = guard->version->sql_name;
+    const bool is_json = !guard->is_ledger && guard->version->kind == COLUMN_JSON;
+    char *text = mem_print(is_json ? "(%s.%s #>> '{}')" : "CAST(%s.%s AS text)", table, name);
+    char *zone = mem_print("ltrim(substr(%s, 20), '.0123456789')", text);
+    char *seconds = mem_print(guard->is_ledger ? "julianday(substr(%s, 1, 19) || %s)"
+                                               : "CAST(substr(%s, 1, 19) || %s AS timestamptz)",
+                              text, zone);
+    struct version_sql sql = {
+        .text = text,
+        .digits = mem_print("(length(ltrim(%s, '0')), ltrim(%s, '0'))", text, text),
+        .time =
+            mem_print("(%s, CAST('0' || substr(%s, 20, length(%s) - 19 - length(%s)) AS numeric))",
+                      seconds, text, text, zone),
+    };
+
+    if (guard->is_ledger) {
+        sql.is_text = mem_print("typeof(%s.%s) = 'text'", table, name);
+        sql.is_time = mem_print("%s LIKE '____-__-_____:__:__%%' AND %s NOT NULL", text, seconds);
+    } else {
+        sql.is_text =
+            is_json ? mem_print("jsonb_typeof(%s.%s) = 'string'", table, name) : mem_text("true");
+        sql.is_time = mem_print("%s ~ '" ISO_PATTERN "'", text);
+    }
+    free(zone);
+    free(seconds);
+    return sql;
+}
+
+static void version_sql_deinit(struct version_sql *sql)
+{
+    free(sql->text);
+    free(sql->is_text);
+    free(sql->digits);
+    free(sql->is_time);
+    free(sql->time);
+}
+
+/* Compares the record's version with the row's: `op` is > or >=. NULL in SQL if the row has none.
+ * Digits compare as numbers, and ISO times as times. Other texts need one length. Plain SQL can't
+ * raise an error, so a call that fails and repeats its argument refuses the record. */
+static char *version_guard_compare(const struct version_guard *guard, const char *values,
+                                   const char *op)
+{
+    const struct column *column = guard->version;
+    char *plain = mem_print("%s.%s %s t.%s", values, column->sql_name, op, column->sql_name);
+    struct version_sql new;
+    struct version_sql old;
+    struct buffer all = {0};
+
+    if (!guard->is_ledger &&
+        (column->is_list || (column->kind != COLUMN_TEXT && column->kind != COLUMN_JSON))) {
+        return plain;
+    }
+    new = version_sql_new(guard, values);
+    old = version_sql_new(guard, "t");
+    strbuf_add(&all, "CASE WHEN NOT (%s OR %s) OR (%s) IS NULL THEN %s", new.is_text, old.is_text,
+               plain, plain);
+    strbuf_add(&all, " WHEN ltrim(%s || %s, '0123456789') = '' THEN %s %s %s", new.text, old.text,
+               new.digits, op, old.digits);
+    strbuf_add(&all, " WHEN %s AND %s THEN %s %s %s", new.is_time, old.is_time, new.time, op,
+               old.time);
+    strbuf_add(&all, " WHEN length(%s) = length(%s) THEN %s %s %s", new.text, old.text, new.text,
+               op, old.text);
+    strbuf_add(&all,
+               guard->is_ledger ? " ELSE json_type('0', '" TWO_LENGTHS
+                                  "' || length(%s) || ' characters') END"
+                                : " ELSE pg_catalog.normalize('', '" TWO_LENGTHS
+                                  "' || length(%s) || ' characters') = '' END",
+               old.text);
+    version_sql_deinit(&new);
+    version_sql_deinit(&old);
+    free(plain);
+    return strbuf_take(&all);
+}
+
+static char *version_guard_not_older(const struct version_guard *guard, const char *values)
+{
+    char *comparison = version_guard_compare(guard, values, ">=");
+    char *condition = mem_print("(%s) IS NOT FALSE", comparison);
+
+    free(comparison);
+    return condition;
+}
+
+/* ---- conditions ---- */
+
 /* True in SQL if the record and the row are from one partition. The table must have
  * kafka_partition. */
 static char *version_guard_same_partition(const struct version_guard *guard, const char *values)
@@ -76,14 +180,15 @@ static char *version_guard_for_retried_version(const struct version_guard *guard
                                                const char *values)
 {
     const struct column *deleted = guard->parts[FROM_DELETED];
-    const char *version = guard->version->sql_name;
-    char *not_lower = version_guard_not_lower(guard->version, values);
+    char *not_lower = version_guard_not_older(guard, values);
+    char *is_higher = version_guard_compare(guard, values, ">");
     char *is_alive = deleted == NULL ? mem_text("true") : version_guard_not_lower(deleted, values);
     char *is_later = version_guard_for_retry(guard, values);
-    char *all = mem_print("(%s AND ((%s.%s > t.%s AND %s) OR %s))", not_lower, values, version,
-                          version, is_alive, is_later != NULL ? is_later : is_alive);
+    char *all = mem_print("(%s AND ((%s AND %s) OR %s))", not_lower, is_higher, is_alive,
+                          is_later != NULL ? is_later : is_alive);
 
     free(not_lower);
+    free(is_higher);
     free(is_alive);
     free(is_later);
     return all;
@@ -107,7 +212,7 @@ char *version_guard_for_write(const struct version_guard *guard, const char *val
 {
     if (guard->version != NULL) {
         return guard->is_retry ? version_guard_for_retried_version(guard, values)
-                               : version_guard_not_lower(guard->version, values);
+                               : version_guard_not_older(guard, values);
     }
     if (guard->is_retry) {
         return version_guard_for_retried_write(guard, values);

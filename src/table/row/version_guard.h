@@ -1,6 +1,5 @@
 /* The SQL condition that keeps an older record from overwriting a newer row. It compares
- * output.table.version, or the kafka_* columns that the table has. Both databases get the same SQL.
- * Any thread. */
+ * output.table.version, or the kafka_* columns that the table has. Any thread. */
 #ifndef VERSION_GUARD_H
 #define VERSION_GUARD_H
 
@@ -9,6 +8,7 @@
 struct version_guard {
     const struct column *parts[COLUMN_SOURCES]; /* the kafka_* columns; NULL = not written */
     const struct column *version;               /* output.table.version; NULL = none */
+    bool is_ledger;                             /* the SQL is for SQLite */
     bool is_retry;                              /* the record was set aside earlier */
     bool spares_marked;                         /* … and a soft delete may have followed it */
     bool is_one_partition;                      /* only one partition fills the table */

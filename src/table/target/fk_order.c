@@ -136,8 +136,7 @@ static struct rows_table *fk_order_open(struct fk_order *fk_order, const struct 
     struct fk_order_table *table = &fk_order->tables[target->index];
     struct fk_order_open *open = is_late ? &table->late : &table->early;
     size_t index = fk_order->rows->table_count;
-    bool is_open = open_is_current(fk_order, open) &&
-                   fk_order->rows->tables[open->index - 1].spares_marked == row->spares_marked;
+    bool is_open = open_is_current(fk_order, open);
     char *roles;
 
     if (is_open && open_is_alike(open, row)) {
@@ -183,7 +182,6 @@ void fk_order_add(struct fk_order *fk_order, const struct target *target, const 
     fk_order->deepest = target->rank > fk_order->deepest ? target->rank : fk_order->deepest;
     rows = fk_order_open(fk_order, target, row, is_late);
     rows->is_retry = fk_order->is_retry;
-    rows->spares_marked = row->spares_marked;
     rows->is_one_partition = is_one_partition;
     rows->are_inserts &= row->is_insert;
     roles = is_late ? table->late.roles : table->early.roles;

@@ -276,8 +276,6 @@ bool target_define(struct targets *targets, struct target *target, struct table_
         append_define(def, &targets->config->table);
         headers_define(def, &targets->config->table);
     }
-    target->warnings.is_created |=
-        target->def == NULL && target->needs_ddl && targets->config->table.create_tables;
     alter_reset(&target->alter);
     table_def_inherit(def, target->def);
     table_def_free(target->def);
@@ -434,7 +432,6 @@ void target_begin_run(struct target *target)
     target->run_records = 0;
     unplaced_fields_deinit(&target->unplaced);
     ddl_deinit(&target->ddl);
-    target->warnings.new_tombstones = 0;
     target->warnings.last_record = 0;
 }
 

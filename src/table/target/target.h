@@ -30,14 +30,9 @@ struct target_warnings {
     struct strlist left_out; /* fields without a column that the log has named */
     uint64_t left_out_hash;  /* of the last record's fields without a column */
     bool has_batch;          /* a batch with fields has ended since the start */
-    bool is_created;         /* by this process */
-    bool is_key_judged;
     bool is_sharing_told, is_headers_told;
-    bool is_empty_told;     /* of columns without a field, under this definition */
-    bool has_events;        /* change events were seen: tombstones only repeat deletes */
-    int64_t tombstones;     /* skipped since the start */
-    int64_t new_tombstones; /* skipped in this run */
-    size_t last_record;     /* index of this run's last record with fields, plus 1; 0 = none */
+    bool is_empty_told; /* of columns without a field, under this definition */
+    size_t last_record; /* index of this run's last record with fields, plus 1; 0 = none */
 };
 
 struct target {
@@ -183,7 +178,7 @@ void unplaced_fields_deinit(struct unplaced_fields *fields);
 void target_warnings_row(struct target *target, const struct table_settings *settings,
                          const struct change *change, const struct row *row, size_t index);
 
-/* After a run that has succeeded: tells of skipped tombstones, and of columns that stay empty. */
+/* After a run that has succeeded: tells of columns that stay empty. */
 void target_warnings_end(struct target *target, const struct batch *batch,
                          const struct records *records);
 

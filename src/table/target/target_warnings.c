@@ -11,7 +11,6 @@
 #include "table/row/headers.h"
 #include "table/target/near_miss.h"
 
-#include <inttypes.h>
 #include <yyjson.h>
 
 enum {
@@ -176,83 +175,6 @@ static void warnings_excluded(const struct table_def *def, const struct change *
     }
 }
 
-/* ---- the keys of a created table's records ---- */
-
-/* Some field of `json`, at any depth up to `depth`, is that string or number. */
-static bool json_has_scalar(yyjson_val *json, struct bytes text, int depth)
-{
-    yyjson_obj_iter names = yyjson_obj_iter_with(json);
-    const char *own = yyjson_is_raw(json) ? yyjson_get_raw(json) : yyjson_get_str(json);
-
-    for (yyjson_val *name; depth > 0 && (name = yyjson_obj_iter_next(&names)) != NULL;) {
-        if (json_has_scalar(yyjson_obj_iter_get_val(name), text, depth - 1)) {
-            return true;
-        }
-    }
-    return own != NULL && (int64_t)yyjson_get_len(json) == text.size &&
-           memcmp(own, text.at, (size_t)text.size) == 0;
-}
-
-static bool value_repeats_key(const struct change *change)
-{
-    enum { DEPTH_MAX = 4 };
-    yyjson_val *key = change->key.json;
-    yyjson_obj_iter names = yyjson_obj_iter_with(key);
-    struct bytes text = change->key.text;
-
-    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
-        if (!yyjson_equals(yyjson_obj_iter_get_val(name),
-                           yyjson_obj_get(change->row.json, change_json_name(name)))) {
-            return false;
-        }
-    }
-    if (yyjson_is_raw(key)) {
-        text = (struct bytes){.at = yyjson_get_raw(key), .size = (int64_t)yyjson_get_len(key)};
-    } else if (text.size >= 2 && text.at[0] == '"' && text.at[text.size - 1] == '"') {
-        text = (struct bytes){.at = text.at + 1, .size = text.size - 2};
-    }
-    return yyjson_is_obj(key) || json_has_scalar(change->row.json, text, DEPTH_MAX);
-}
-
-static bool settings_ask_for_key(const struct table_settings *settings)
-{
-    return settings->key != TABLE_KEY_AUTO || settings->upsert != TABLE_UPSERT_REPLACE ||
-           settings->version != NULL || settings->deletes == TABLE_DELETES_MARK;
-}
-
-/* Nobody has chosen the columns of a created table, so the first record with a key tells the user
- * what becomes of keys. No catalog tells who has created a table, so one without a key counts as
- * created by an earlier run. */
-static void warnings_key(const struct target *target, const struct table_settings *settings,
-                         const struct change *change, const struct row *row)
-{
-    const struct table_def *def = target->def;
-    const struct bytes key = change->record->key;
-    const bool is_text = text_valid(key.at, (size_t)key.size) == (size_t)key.size &&
-                         strlen(key.at) == (size_t)key.size;
-    const char *binary = def->dialect->is_ledger ? "BLOB" : "bytea";
-    const bool is_created =
-        target->warnings.is_created || (settings->create_tables && def->key_count == 0);
-
-    if (!is_created || def->parts[FROM_KEY] != NULL || change->is_debezium) {
-        return;
-    }
-    if (row->key != NULL && !settings_ask_for_key(settings) && !target->is_compacted) {
-        warning_say(WARN_MERGED_RECORDS, def->subject,
-                    "%s keeps only the latest record of each key, since the key's fields became "
-                    "its primary key. If that is meant, set output.table.key = key. For a row for "
-                    "each record, fill a new table with another job.name and --append",
-                    def->name);
-    } else if (row->key == NULL && !value_repeats_key(change)) {
-        warning_say(WARN_DROPPED_KEYS, def->subject,
-                    "%s doesn't get the records' keys. To keep all of them, fill a new table with "
-                    "another job.name and --append. Or keep them from now on. %sRun: ALTER TABLE "
-                    "%s ADD COLUMN kafka_key %s",
-                    def->name, def->dialect->is_ledger ? DIALECT_STOP_FIRST : "", def->name,
-                    is_text ? "text" : binary);
-    }
-}
-
 /* ---- a row ---- */
 
 static void warnings_false_schema(struct table_def *def, const struct table_settings *settings)
@@ -277,17 +199,8 @@ void target_warnings_row(struct target *target, const struct table_settings *set
     if (change->has_false_schema) {
         warnings_false_schema(target->def, settings);
     }
-    if (row->op == ROW_SKIP && !row->is_ignored) {
-        target->warnings.new_tombstones++;
-    }
-    target->warnings.has_events |= change->event != NULL;
     if (yyjson_obj_size(change->row.json) == 0) {
         return;
-    }
-    if (!target->warnings.is_key_judged && change->record->key.size > 0 &&
-        !change_part_is_null(&change->key)) {
-        target->warnings.is_key_judged = true;
-        warnings_key(target, settings, change, row);
     }
     target->warnings.records++;
     target->warnings.last_record = index + 1;
@@ -431,38 +344,7 @@ void targets_warn_of_cascades(struct targets *targets)
     }
 }
 
-/* ---- tombstones ---- */
-
-static int digits_of(int64_t number)
-{
-    int digits = 0;
-
-    for (; number > 0; number /= 10) {
-        digits++;
-    }
-    return digits;
-}
-
-static void warnings_tombstones(struct target *target)
-{
-    struct target_warnings *warnings = &target->warnings;
-    int64_t before = warnings->tombstones;
-
-    warnings->tombstones += warnings->new_tombstones;
-    if (warnings->has_events || digits_of(warnings->tombstones) == digits_of(before)) {
-        return;
-    }
-    if (warning_is_due(WARN_SKIPPED_TOMBSTONES, target->def->subject)) {
-        warning_say(WARN_SKIPPED_TOMBSTONES, target->def->subject,
-                    "%s: %" PRId64 " tombstones are skipped, and their rows stay: a record's key "
-                    "doesn't tell its row. To delete rows, give the records the table's whole key, "
-                    "and set output.table.key = key",
-                    target->def->name, warnings->tombstones);
-    } else {
-        log_info("%s: %" PRId64 " tombstones were skipped since the start", target->def->name,
-                 warnings->tombstones);
-    }
-}
+/* ---- a run ---- */
 
 void target_warnings_end(struct target *target, const struct batch *batch,
                          const struct records *records)
@@ -470,9 +352,6 @@ void target_warnings_end(struct target *target, const struct batch *batch,
     struct target_warnings *warnings = &target->warnings;
     struct change last;
 
-    if (warnings->new_tombstones > 0) {
-        warnings_tombstones(target);
-    }
     if (warnings->last_record > 0 && !warnings->is_empty_told) {
         change_read(&last, target_schemas(target), batch, records, warnings->last_record - 1);
         warnings_columns(target, &last);

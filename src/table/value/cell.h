@@ -93,9 +93,6 @@ void cell_take_scalar(struct cell *cell, struct yyjson_val *json);
 /* The field `name` has found the column. Warns if a field of another name has found it, too. */
 void cell_note_field_name(const struct table_def *def, struct column *column, struct bytes name);
 
-/* The column is output.table.version. Warns if the database compares the cell as text. */
-void cell_note_version(const struct cell *cell, const struct table_def *def, struct column *column);
-
 /* True: the text is Debezium's placeholder for any type, as a string or as JSON. A zero byte must
  * follow the text. */
 bool cell_is_placeholder(struct bytes text);

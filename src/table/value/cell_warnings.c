@@ -4,39 +4,6 @@
 
 #include <yyjson.h>
 
-static bool cell_sorts_as_text(const struct cell *cell, const struct table_def *def,
-                               const struct column *column)
-{
-    double real;
-
-    if (column->kind == COLUMN_TEXT) {
-        return true;
-    }
-    if (cell->kind != CELL_TEXT) {
-        return false;
-    }
-    if (!def->dialect->is_ledger) {
-        return column->kind == COLUMN_JSON && cell->text.size > 0 && cell->text.at[0] == '"';
-    }
-    /* SQLite has no type for times. Only a numeric affinity makes a number of a text. */
-    return column->kind == COLUMN_BYTES ||
-           (column->kind == COLUMN_ANY && !column_makes_numbers(column)) ||
-           !cell_read_real(cell->text, &real);
-}
-
-void cell_note_version(const struct cell *cell, const struct table_def *def, struct column *column)
-{
-    if (cell_sorts_as_text(cell, def, column)) {
-        warning_say(WARN_TEXT_VERSION, column->subject,
-                    "%s: the versions in the column %s are compared as text, so \"9\" is newer "
-                    "than \"10\". Unless all have one length and one time zone, older rows may "
-                    "stay: for output.table.version, take %s, and refill the table",
-                    def->name, column->name,
-                    def->dialect->is_ledger ? "a field and a column of numbers"
-                                            : "a column of numbers or a timestamptz");
-    }
-}
-
 void cell_note_field_name(const struct table_def *def, struct column *column, struct bytes name)
 {
     enum { CHARACTER_BYTES_MAX = 4 };

@@ -101,15 +101,6 @@ def test_a_mixed_field_keeps_its_strings_in_a_table_that_is_not_strict(new_job, 
         assert job.ask("SELECT kafka_key FROM t ORDER BY id") == [("01",), ("02",), ("03",)]
 
 
-@pytest.mark.parametrize("where", ["ledger"])
-@pytest.mark.parametrize("key, kinds", [("auto", ["wrong-key"]), ("key", [])])
-def test_a_value_that_contradicts_its_key_counts_unless_the_key_was_chosen(new_job, key, kinds):
-    job = new_job(columns="id int PRIMARY KEY")
-    job.service.settings["output.table.key"] = key
-    assert run(job, ({"id": 1}, {"id": 1.0}), ({"id": 2}, {"id": 3})) == kinds
-    assert "key is 2, but" in job.service.log()
-
-
 @in_both
 def test_a_truncate_follows_a_renamed_database(new_job):
     job = new_job()

@@ -135,7 +135,7 @@ def test_a_forgotten_key_format_is_named(new_case, database, exists):
         else:
             case.service.settings.update(settings)
             case.until_end()
-    assert database.texts()["public.t"] == [{"id": "7", "a": "1"}]
+    assert database.rows("SELECT id::text, a::text FROM t") == [("7", "1")]
 
 
 def test_a_rule_sees_each_record_and_nothing_else(new_case, database):

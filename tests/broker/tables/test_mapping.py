@@ -77,7 +77,7 @@ def test_avro_has_its_types_under_the_new_names(new_job, database, tmp_path):
     job = new_job({**CREATE, "value.format": f"avro:{schema}"}, names="lower", exclude="pin", key_fields="id")
     job.feed(("k", "\x04\x02"))
     job.until_end()
-    assert database.rows("SELECT *, dueday + 1 FROM t") == [("k", "1970-01-02", "1970-01-03")]
+    assert database.rows("SELECT id, dueday, dueday + 1 FROM t") == [("k", "1970-01-02", "1970-01-03")]
 
 
 def test_protobuf_has_its_types_under_the_new_names(new_job, database, tmp_path):
@@ -87,7 +87,8 @@ def test_protobuf_has_its_types_under_the_new_names(new_job, database, tmp_path)
                   names="snake", exclude="pin_code", rename="raw_data:b", key="value", key_fields="lineNo")
     job.feed((None, "\x08\x07\x10\x02\x1a\x01A"), (None, "\x08\x07\x10\x02\x1a\x01B"))
     job.until_end()
-    assert database.rows("SELECT to_json(t) FROM t") == [({"line_no": 2, "b": "\\x42"},)]
+    assert database.rows("SELECT to_jsonb(t) - '{kafka_partition,kafka_offset,kafka_timestamp}'::text[] FROM t") == [
+        ({"line_no": 2, "b": "\\x42"},)]
 
 
 def test_the_warning_of_an_entry_waits_for_the_other_topics(new_job, database):

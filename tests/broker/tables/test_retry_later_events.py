@@ -89,13 +89,14 @@ def test_a_retried_delete_or_change_of_a_key_spares_later_rows(new_case, databas
     assert job.retry() == ([(1, "again", "")], [])
 
 
-def test_an_event_is_written_with_a_warning_if_its_topic_has_lost_what_came_later(new_case, database):
+def test_an_event_stays_set_aside_if_its_topic_has_lost_what_came_later(new_case, database):
     job = Copy(new_case, database, "database")
     job.copy(event("c", 1, "bad"), event("c", 2, "bad"))
     job.copy(event("d", 1), event("d", 2), event("c", 3, "bad"))
     job.case.topics("delete_records", before={f"{job.case.name}-in": {0: 3}})
-    assert job.retry() == ([(1, "bad", ""), (3, "bad", "")], [])
-    assert job.case.rows("SELECT count(*) FROM events WHERE text LIKE 'expired-retry:%'") == [(1,)]
+    rows, reasons = job.retry()
+    assert rows == [(3, "bad", "")]
+    assert len(reasons) == 2 and all("the topic no longer has this record" in str(each) for each in reasons)
 
 
 def test_a_log_of_changes_gets_each_retried_event(new_case, database):
@@ -118,7 +119,6 @@ def test_a_retried_plain_record_undoes_only_an_earlier_soft_delete(new_case, dat
     job.copy(delete(1), write(3, "bad"), delete(4), write(4, "bad"), write(5, "bad"))
     job.copy(delete(3), delete(5))
     job.case.topics("delete_records", before={f"{job.case.name}-in": {0: 7}})     # all of rows 1 and 2
-    assert job.retry()[1] == []
+    assert len(job.retry()[1]) == 2
     rows = (job.case if place == "ledger" else database).rows("SELECT id, v FROM t WHERE NOT kafka_deleted ORDER BY 1")
-    assert rows == [(2, "bad"), (4, "bad")]
-    assert "no longer has a retried record" in job.case.service.log()
+    assert rows == [(2, "old"), (4, "bad")]

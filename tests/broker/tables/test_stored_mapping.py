@@ -118,24 +118,23 @@ def test_a_member_stops_after_batches_for_other_tables_and_with_a_new_ledger(new
 # ── created tables, and partitions ──
 
 @pytest.mark.parametrize("where", ["ledger", "alone"])
-def test_a_created_table_tells_that_it_merges_records_and_that_it_was_dropped(new_case, database, where):
-    copy = Copy(new_case, database, where, **{"output.table.key": "auto"})
+def test_a_created_table_tells_that_it_was_dropped(new_case, database, where):
+    copy = Copy(new_case, database, where)
     copy.case.feed(({"id": 2}, None))
     copy.run()
     copy.feed(1, "Ada")
-    log = copy.run()
-    assert "only the latest record" in log
+    copy.run()
     copy.sql("DROP TABLE t")
     copy.feed(2, "Bea")
     assert "a new table would lack them" in copy.run(78)
 
 
-def test_a_compacted_topic_becomes_a_keyed_table_without_a_warning(new_case, topics):
+def test_a_compacted_topic_becomes_a_keyed_table_unasked(new_case, topics):
     case = new_case({"in": 1}, **{"output.table": "t", "output.create.tables": "true"})
     topics("alter_configs", topic=case.service.settings["input.topics"], configs={"cleanup.policy": "compact"})
     case.feed(({"id": 1}, {"id": 1}))
     case.until_end()
-    assert case.rows("SELECT * FROM t") == [(1,)] and "only the latest record" not in case.service.log()
+    assert case.rows("SELECT id FROM t") == [(1,)]
 
 
 def test_only_the_exclusions_of_a_partitioned_table_hold_for_its_partitions(new_case, database):
@@ -253,11 +252,11 @@ def test_a_router_names_the_tables_and_belongs_to_the_mapping(new_case, database
     copy = Copy(new_case, database, where, **{"output.table": "{1}", match: r".*(Order|in$).*", EXCLUDE: "Order.zip, Lines.zip"})
     copy.feed(1, "Ada", topic)
     copy.run()
-    assert copy.rows('SELECT * FROM "Order"') == [(1, "Ada")]
+    assert copy.rows('SELECT id, "firstName" FROM "Order"') == [(1, "Ada")]
     copy.settings[match] = r".*(Lines|in$)"
     copy.feed(2, "Bea", topic)
     copy.follow_advice()
-    assert copy.rows('SELECT * FROM "Lines" ORDER BY id') == [(1, "Ada"), (2, "Bea")]
+    assert copy.rows('SELECT id, "firstName" FROM "Lines" ORDER BY id') == [(1, "Ada"), (2, "Bea")]
 
 
 def test_a_table_that_a_router_has_joined_is_not_renamed_for_one_topic(new_case, database):

@@ -17,7 +17,7 @@ import time
 import pytest
 
 from changes import UNAVAILABLE
-from events import INSTANT, INT, TEXT, Table, decimal, required, struct
+from events import INSTANT, INT, TEXT, Table, required, struct
 from job_status import LISTEN, address, get
 from manual import TOP
 from recover import recover
@@ -30,8 +30,6 @@ ROWS = {found[1]: found.groups()[1:] for found in re.finditer(
 
 BYTES_A = {"type": "struct", "fields": [{"field": "a", "type": "bytes"}]}
 
-# It comes only for a table with the form mixed-keys.
-ELSEWHERE = {"TWO_KEY_FORMS": ("ledger/test_output_table_releases.c", "keys_in_the_forms_of_both_releases_are_warned_of_once")}
 
 
 @dataclasses.dataclass
@@ -53,7 +51,6 @@ class Job:
     causes: dict
     in_ledger: bool = False
     earlier: dict | None = None     # another process gets the earlier batch, with these settings changed; None removes one
-    between: object = None          # is called with the Run after the earlier batch
     files: dict = dataclasses.field(default_factory=dict)
 
 
@@ -76,12 +73,6 @@ def typed(**fields):
                     "payload": {name: each[1] for name, each in fields.items()}})]
 
 
-def retry_without_the_records(run):
-    run.case.service.stop()
-    run.case.topics("delete_records", before={topic: {0: 2} for topic in run.case.inputs})
-    assert "done: " in recover("retry", run.case.service.file, "--yes").text
-
-
 ID, ONE = "id int PRIMARY KEY", {"id": 1}
 LONG = "x" * 63
 CREATE = {"output.create.tables": "true", "output.create.columns": "true"}
@@ -100,24 +91,12 @@ ENVELOPE = b"\x0a\2\x08\1" b"\x12\x0c\x0a\x0apostgresql" b"\x1a\1c"
 
 DEFAULTS = Job({}, {
     "DRIFT": Cause("@.*new fields are required", f"{ID}, v int, w int", [Table(v=INT, w=required(INT)).event(2, 2, 2)], before=[OLD]),
-    "UNKNOWN_OLD_KEY": Cause("@: the table's key has the column day", "id int, day int, PRIMARY KEY (id, day)",
-                             [(ONE, event("u", {"id": 1, "day": 1}))]),
     "ZERO_KEY": Cause("@: a delete's key has zero", f"{ID}, v int", [NARROW.event(0, 5, op="d")]),
     "UPDATE_WITHOUT_ROW": Cause("@: an update has found no row", f"{ID}, mail text", [MAILS.event(1, "a", op="u")], [MAILS.event(2, "b", op="u")]),
-    "REPEATED_KEY_CHANGE": Cause("@: Debezium has repeated a change of a primary key", f"{ID}, body text", [
-        ({"id": 2}, event("d", None, {"id": 2}, lsn=30)),
-        ({"id": 2}, event("c", {"id": 2, "body": UNAVAILABLE}, lsn=20), {"__debezium.oldkey": ONE})]),
-    "SURPLUS_KEY_FIELD": Cause("@: a record's key has the field b", ID, [({"id": 1, "b": 2}, ONE)]),
-    "CONTRADICTED_KEY": Cause("@: a record's key is 2, but", ID, [("2", ONE)]),
-    "SERIAL_KEY": Cause("@: records with the same key take", "id serial PRIMARY KEY, a int", [("7", {"a": 1})] * 2),
-    "CHANGE_AS_NEW_ROW": Cause("@: an update or a delete became a new row", "id int", [(ONE, event("u", ONE))]),
-    "SKIPPED_TOMBSTONES": Cause(r"@: \d+ tombstones are skipped", "id int, day int, PRIMARY KEY (id, day)", [(ONE, None)], [(ONE, None)] * 10),
     "TRUNCATED_NAME": Cause("@: .*shares the column", f"{LONG} int", [(None, {f"{LONG}{end}": 1}) for end in "ab"]),
     "FIELD_TWICE": Cause("@: a record has the same field twice", "a int", [(None, '{"a":1,"a":2}')]),
     "RESERVED_NAME": Cause("@: .*gets a part of the record itself", "kafka_offset bigint", value(kafka_offset=7)),
     "BOOLEAN_DELETED": Cause("@: a boolean __deleted deletes no row", ID, [(ONE, {"__deleted": True})]),
-    "SPARED_ROWS": Cause("@: a truncate has left the rows", f"{ID}, kafka_topic text", [(None, event("t", None))],
-                         sql="INSERT INTO @ VALUES (1, 'another')"),
     "CASCADE": Cause("a delete in parent cascades to \"?@", ID, [(ONE, event("c", ONE) | {"source": {"connector": "mysql"}})], beside="parent",
                      sql=f"CREATE TABLE parent ({ID}); ALTER TABLE @ ADD FOREIGN KEY (id) REFERENCES parent ON DELETE CASCADE"),
     "NEW_FIELD": Cause("@ has no column for these new fields", "a int", value(a=1, b=2), before=value(a=1)),
@@ -133,25 +112,16 @@ DEFAULTS = Job({}, {
 JOBS = {
     "defaults": DEFAULTS,
     "shared": dataclasses.replace(DEFAULTS, settings=POD),
-    "copy": Job(table(key="key", key_fields="partial_key.id, merged_rows.id", exclude="reset_column.own", rename="mixed_fields.a:b",
+    "copy": Job(table(key="key", exclude="reset_column.own", rename="mixed_fields.a:b",
                       nul="replace"), {
         "REPEATED_EVENTS": Cause("@: Debezium seems to repeat", "id int", [(None, event("c", ONE, pos=pos, **BINLOG)) for pos in (9, 4)]),
-        "PARTIAL_KEY": Cause("@: a changed key may lose its row", ID,
-                             [({"id": 1, "b": 1}, event("d", None, ONE), {"__debezium.newkey": {"id": 1, "b": 2}})], partitions=2),
-        "MERGED_ROWS": Cause("@: .*Rows that differ only there become one", ID, [({"id": 1, "b": 1}, event("c", ONE))]),
         "RESET_COLUMN": Cause("@: .*the default in the excluded column own", "id int, own int", [(None, event("u", ONE, ONE))],
                               before=[(None, event("c", ONE))]),
         "MIXED_FIELDS": Cause("@: the mapping mixes the field", f"{ID}, b int", [(ONE, {"a": 1}), (ONE, {"b": 2})]),
-        "CHOSEN_KEY": Cause("@: a record's key is 2, but", ID, [("2", ONE)]),
-        "NULL_IN_NEW_KEY": Cause("@: the new key needs the column v in older rows", f"{ID}, v int",
-                                 [Table(key=("id", "v"), v=required(INT)).event(2, 2)], before=[OLD]),
     }),
     "creating": Job(CREATE | {"output.alter.columns": "true"}, earlier={}, causes={
-        "MERGED_RECORDS": Cause("@ keeps only the latest record", None, [(ONE, {"a": 1})]),
-        "DROPPED_KEYS": Cause("@ doesn't get the records' keys", None, [("k", {"a": 1})]),
     }),
     "version": Job(table(key="key", version="v", types="debezium", include="text_version.v, nothing"), {
-        "TEXT_VERSION": Cause("@: .*are compared as text", f"{ID}, v text", [(ONE, {"v": "9"})]),
         "UNUSED_ENTRY": Cause("nothing has matched no field", f"{ID}, v int", [(ONE, {"v": 1})]),
     }),
     "ignoring": Job(table(upsert="ignore", include="duplicates_stay.a"), {
@@ -190,12 +160,6 @@ JOBS = {
 
     "router": Job(CREATE | {"output.table": "{1}", "output.table.match": r".*\.(joined_topics).*"}, causes={
         "JOINED_TOPICS": Cause("joins the topics .* in the same table, @", None, value(a=1), beside="joined_topics_2"),
-    }),
-    "retry": Job({}, between=retry_without_the_records, causes={
-        "EXPIRED_RETRY": Cause("@: the topic no longer has a retried event", f"{ID} CONSTRAINT refuses CHECK (false)", [],
-                               before=[({"id": n}, event("c", {"id": n})) for n in (1, 2)], then="ALTER TABLE @ DROP CONSTRAINT refuses"),
-        "MARKED_ROW_STAYS": Cause("@: the topic no longer has a retried record", f"{ID} CONSTRAINT refuses CHECK (false), kafka_deleted boolean", [],
-                                  before=[({"id": n}, {"id": n}) for n in (1, 2)], then="ALTER TABLE @ DROP CONSTRAINT refuses"),
     }),
 }
 
@@ -269,8 +233,6 @@ class Run:
             service.settings = settings
         if then := "".join(f"{cause.then};".replace("@", name) for name, cause in self.causes.items() if cause.then):
             self.execute(then)
-        if self.job.between:
-            self.job.between(self)
         self.feed(lambda cause: cause.records)
         if not service.running():
             service.start()
@@ -310,9 +272,7 @@ class Run:
 
 def test_each_warning_has_a_cause():
     assert list(ROWS) == re.findall(r"^\s+WARN_(\w+),", (TOP / "src/table/def/warning.h").read_text(), re.M)
-    assert set(ROWS) - set(ELSEWHERE) == {warning for job in JOBS.values() for warning in job.causes}
-    for file, test in ELSEWHERE.values():
-        assert f"cmocka_unit_test({test})" in (TOP / "tests" / file).read_text()
+    assert set(ROWS) == {warning for job in JOBS.values() for warning in job.causes}
 
 
 @pytest.mark.parametrize("job", JOBS)
