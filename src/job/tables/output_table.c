@@ -19,6 +19,7 @@
 #include "table/row/jdbc.h"
 #include "table/row/later_events.h"
 #include "table/target/near_miss.h"
+#include "table/target/target_begin.h"
 
 #include <yyjson.h>
 
@@ -607,6 +608,7 @@ bool output_table_run(struct output_table *table, struct batch_run *run, struct 
         ok = table_run_take_some(table->run, SIZE_MAX, err);
     }
     ok = ok && (table->run->needs_ddl || table_run_check_fields(table->run, err));
+    ok = ok && targets_check_side_effects(table->targets, err);
     if (ok) {
         run->outcome = table_run_end(table->run, run);
     }

@@ -96,7 +96,7 @@ static bool output_table_check_missing(const struct output_table *table,
 bool output_table_note_upserts(struct output_table *table, const struct batch_run *run,
                                struct err *err)
 {
-    bool ok = targets_check_side_effects(table->targets, err);
+    bool ok = true;
 
     for (size_t i = 0; ok && i < run->batch->range_count; i++) {
         const struct range *range = &run->batch->ranges[i];

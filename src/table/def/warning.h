@@ -33,7 +33,6 @@ enum warning {
 
     /* rows merge, stay, or come twice */
     WARN_BOOLEAN_DELETED,
-    WARN_PARTITION_AND_PARENT,
     WARN_CASCADE,
     WARN_KEY_FORMAT,
 

@@ -199,23 +199,6 @@ void targets_unpublish(struct targets *targets)
 
 /* ---- definitions ---- */
 
-/* For a partitioned table, Debezium's snapshot sends each row twice: to the partition's topic, and
- * to the parent table's topic. */
-static void targets_warn_of_bases(const struct targets *targets, struct table_def *def)
-{
-    for (size_t i = 0; def != NULL && def->postgres.bases != NULL && i < targets->count; i++) {
-        const struct target *base = targets->items[i];
-
-        if (base->def != NULL && table_def_is_part_of(def, base->def)) {
-            warning_say(WARN_PARTITION_AND_PARENT, def->subject,
-                        "%s is a part of %s, and the job fills both. If both topics have its rows, "
-                        "as after a snapshot of Debezium, they come twice: leave the whole table's "
-                        "topic out with input.topics.exclude",
-                        def->name, base->def->name);
-        }
-    }
-}
-
 /* Raises the child's rank above those of its parents. True: it has changed. */
 static bool targets_rank_child(const struct targets *targets, struct target *child)
 {
@@ -248,7 +231,6 @@ void targets_rank(struct targets *targets)
         targets->items[i]->rank = 0;
         targets->items[i]->is_parent = false;
         targets->items[i]->cascading_parent = NULL;
-        targets_warn_of_bases(targets, targets->items[i]->def);
     }
     for (size_t pass = 0; has_changed && pass < RANKS_MAX; pass++) {
         has_changed = false;
