@@ -103,11 +103,47 @@ static void an_excluded_field_has_no_other_way_into_the_table(void **state)
          .refused = "is in the keys");
 }
 
-static void an_entry_without_a_field_warns_and_a_misspelt_one_stops(void **state)
+#define LOGGED(row) "{'op':'c','after':" row ",'source':{'connector':'postgresql'}}"
+
+static void a_path_excludes_a_nested_field(void **state)
 {
     (void)state;
-    PLAY("(a)", SET(exclude, "x, other.a"), .records = {"- {'a':1}", "- {'a':2}"}, .rows = "1; 2",
-         .warnings = {"x has matched no field", "other.a has matched no field"});
+    PLAY("(u, e)", SET(exclude, "$.u.e"), .records = {"- {'u':{'e':1,'f':1.50,'E':2},'e':3}"},
+         .query = "SELECT u = json_object('f', json('1.50')), e FROM t", .rows = "1|3");
+    PLAY("(u)", SET(exclude, "$.u[*].e"), .records = {"- {'u':[{'e':1},2,[{'e':3}]]}"},
+         .rows = "'[{},2,[{}]]'");
+    PLAY("(u)", SET(exclude, "t.$.u.e"), .records = {"- {'u':'{\\'e\\':1}'}"}, .rows = "'{}'");
+    PLAY("(id INT PRIMARY KEY, u)", SET(exclude, "t.u.e"),
+         .records = {"{'id':1} " INSERT("{'id':1,'u':{'e':1}}")}, .rows = "1|'{}'");
+    PLAY("(a, b)", SET(exclude, "$.a"), .records = {"- {'a':1,'b':2}"}, .rows = "NULL|2");
+    PLAY("(u)", SET(exclude, "u.e"), XX, .rows = "'{}'", .refused = "leads into invalid JSON");
+    PLAY("(kafka_key, a)", SET(exclude, "u.e"), .records = {"{'u':{'e':1}} {'a':1}"}, .rows = "",
+         .refused = "is in the keys");
+}
+
+static void an_entry_with_a_table_s_name_is_also_a_path(void **state)
+{
+    (void)state;
+    PLAY("(t, e)", SET(exclude, "t.e"), .records = {"- {'t':{'e':1},'e':2}"}, .rows = "'{}'|NULL");
+    PLAY("(t, e)", SET(exclude, "$.t.e"), .records = {"- {'t':{'e':1},'e':2}"}, .rows = "'{}'|2");
+}
+
+static void an_excluded_field_that_may_be_renamed_stops(void **state)
+{
+#define RENAMED .records = {"- " LOGGED("{'a':1,'pin':2}"), "- " LOGGED("{'a':3,'code':4}")}
+    (void)state;
+    PLAY("(a, code)", SET(exclude, "pin"), RENAMED, .is_one_by_one = true, .rows = "1|NULL",
+         .refused = "lost the excluded field pin, and gained code");
+    PLAY("(a, code)", SET(exclude, "pin, code"), RENAMED, .rows = "1|NULL; 3|NULL");
+    PLAY("(a, code)", SET(exclude, "pin"), SET(rename, "code:code"), RENAMED,
+         .rows = "1|NULL; 3|4");
+#undef RENAMED
+}
+
+static void an_entry_without_a_field_goes_on_and_a_misspelt_one_stops(void **state)
+{
+    (void)state;
+    PLAY("(a)", SET(exclude, "x, other.a"), .records = {"- {'a':1}", "- {'a':2}"}, .rows = "1; 2");
     PLAY(NULL, CREATES, COLUMNS, SET(exclude, "card"), .records = {"- {'Card':1}"}, .rows = "",
          .refused = "has the field Card");
     PLAY("(Card)", SET(exclude, "card"), .records = {"- {'Card':1,'card':2}"}, .rows = "1");
@@ -169,8 +205,6 @@ static void an_existing_table_must_have_that_key(void **state)
     PLAY("(n INTEGER PRIMARY KEY, b INT UNIQUE, a)", BY_VALUE, SET(key_fields, "b"),
          .records = {"- {'b':5,'a':1}", "- {'b':5,'a':2}"}, .rows = "1|5|2");
 }
-
-#define LOGGED(row) "{'op':'c','after':" row ",'source':{'connector':'postgresql'}}"
 
 static void an_excluded_field_gives_no_sign_of_drift(void **state)
 {
@@ -243,7 +277,10 @@ int main(void)
         cmocka_unit_test(new_columns_follow_the_mapping),
         cmocka_unit_test(the_lists_remove_nothing_that_the_table_needs),
         cmocka_unit_test(an_excluded_field_has_no_other_way_into_the_table),
-        cmocka_unit_test(an_entry_without_a_field_warns_and_a_misspelt_one_stops),
+        cmocka_unit_test(a_path_excludes_a_nested_field),
+        cmocka_unit_test(an_entry_with_a_table_s_name_is_also_a_path),
+        cmocka_unit_test(an_excluded_field_that_may_be_renamed_stops),
+        cmocka_unit_test(an_entry_without_a_field_goes_on_and_a_misspelt_one_stops),
         cmocka_unit_test(two_fields_of_one_record_cannot_share_a_column),
         cmocka_unit_test(key_fields_are_the_key_of_a_created_table),
         cmocka_unit_test(a_part_of_a_changed_key_is_refused_with_several_partitions),

@@ -54,8 +54,6 @@ enum warning {
     /* the rows are as the settings ask */
     WARN_JOINED_TOPICS,
     WARN_NO_MATCH,
-    WARN_UNUSED_ENTRY,
-    WARN_LOST_EXCLUSION,
     WARN_EMPTY_COLUMNS,
     WARN_DROPPED_HEADERS,
     WARNING_COUNT,

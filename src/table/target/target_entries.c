@@ -1,8 +1,9 @@
-/* Warns of settings that match nothing: an entry of the mapping without a field, and an
+/* Tells of settings that match nothing: an entry of the mapping without a field, and an
  * output.table.match without a topic. */
 #include "table/target/target.h"
 
 #include "base/clock.h"
+#include "base/log.h"
 #include "base/strlist.h"
 #include "config/config_mapping.h"
 #include "config/config_match.h"
@@ -23,7 +24,8 @@ static void targets_judge_entry(struct targets *targets, const char *setting, co
         const char *field = fields[i].items[index];
         bool is_meant = strchr(field, '.') == NULL;
 
-        is_found |= field_map_has(map, field) || strlist_has(&map->key_fields, field);
+        is_found |= field_map_has(map, field) || field_map_has(map, entry) ||
+                    strlist_has(&map->key_fields, field);
         is_missed |= is_meant && map->has_records;
         may_come |= is_meant && !map->has_records;
     }
@@ -37,10 +39,8 @@ static void targets_judge_entry(struct targets *targets, const char *setting, co
     }
     strlist_add(&targets->judged_entries, mem_text(entry));
     if (!is_found) {
-        warning_say(WARN_UNUSED_ENTRY, 0,
-                    "output.table.%s: %s has matched no field so far. An entry is FIELD or "
-                    "TABLE.FIELD, as the records spell it, and can't name a nested field",
-                    setting, entry);
+        log_notice("output.table.%s: %s has matched no field so far. Spell it as the records do",
+                   setting, entry);
     }
 }
 

@@ -122,7 +122,6 @@ JOBS = {
     "creating": Job(CREATE | {"output.alter.columns": "true"}, earlier={}, causes={
     }),
     "version": Job(table(key="key", version="v", types="debezium", include="text_version.v, nothing"), {
-        "UNUSED_ENTRY": Cause("nothing has matched no field", f"{ID}, v int", [(ONE, {"v": 1})]),
     }),
     "ignoring": Job(table(upsert="ignore", include="duplicates_stay.a"), {
         "ONLY_KEY": Cause("names no column of @", f"{ID}, b int", [(ONE, {"b": 1})]),
@@ -153,9 +152,8 @@ JOBS = {
     }),
 
     # These have no further record: the warning of a start must not wait for one.
-    "other settings": Job(CREATE | {"key.format": "string"}, earlier={"key.format": None, "output.table.exclude": "pin"}, causes={
+    "other settings": Job(CREATE | {"key.format": "string"}, earlier={"key.format": None}, causes={
         "KEY_FORMAT": Cause("filled without key.format = string", None, [], before=[("k", {"a": 1})]),
-        "LOST_EXCLUSION": Cause("left out by output.table.exclude = pin", None, [], before=value(a=1, pin=2)),
     }),
 
     "router": Job(CREATE | {"output.table": "{1}", "output.table.match": r".*\.(joined_topics).*"}, causes={
