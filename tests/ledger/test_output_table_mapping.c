@@ -116,7 +116,8 @@ static void a_path_excludes_a_nested_field(void **state)
     PLAY("(id INT PRIMARY KEY, u)", SET(exclude, "t.u.e"),
          .records = {"{'id':1} " INSERT("{'id':1,'u':{'e':1}}")}, .rows = "1|'{}'");
     PLAY("(a, b)", SET(exclude, "$.a"), .records = {"- {'a':1,'b':2}"}, .rows = "NULL|2");
-    PLAY("(u)", SET(exclude, "u.e"), XX, .rows = "'{}'", .refused = "leads into invalid JSON");
+    PLAY("(u)", SET(exclude, "u.e"), .records = {"- {'u':{'e':1}}", "- {'u':'{\\'e\\':1'}"},
+         .rows = "'{}'", .refused = "leads into invalid JSON");
     PLAY("(kafka_key, a)", SET(exclude, "u.e"), .records = {"{'u':{'e':1}} {'a':1}"}, .rows = "",
          .refused = "is in the keys");
 }
