@@ -60,7 +60,6 @@ RELAYED: dict[str, list[str | None]] = {
     "sink.c": [None],  # --from-connect repeats the comments that it prints
     "slow_fetch_probe.c": [None],  # why a spare consumer is missing
     "takeover_member.c": ["both read the records between"],
-    "target_warnings.c": ["has no column for these"],
     "topic_pause.c": [None],  # the ledger's error
     "topics_inputs.c": ["both read the records between"],
     "topics_definition.c": ["isn't there: the job goes on without it"],

@@ -74,8 +74,8 @@ static void a_record_that_only_resembles_the_first_one_is_looked_at_anew(void **
          .records = {"1 {'a':1,'b':2}", "2 {'b':3,'a':4}", "3 {'a':5,'b':6}", "4 {'a':7}"},
          .rows = "1|2; 4|3; 5|6; 7|NULL");
     PLAY("(a, ab)", .records = {"1 {'ab':1}", "2 {'a':2}"}, .rows = "NULL|1; 2|NULL");
-    PLAY("(a, b)", .records = {"1 {'a':1,'a':2,'b':3}", "2 {'a':4,'a':5,'b':6}"},
-         .rows = "1|3; 4|6", .warnings = {"the same field twice"});
+    PLAY("(a, b)", .records = {"1 {'a':1,'a':1,'b':3}", "2 {'a':4,'a':5,'b':6}"}, .rows = "1|3",
+         .refused = "a: the field comes twice");
     PLAY(TABLE, .settings = {.key = TABLE_KEY_KEY, .exclude = "after, source, op, region"},
          .records = {"1 {'after':1,'source':2,'op':3,'region':4}", "2 " EXTENDED}, .rows = "1|0",
          .refused = "more members");

@@ -261,8 +261,10 @@ static void fields_that_differ_in_case_get_a_rename_that_works(void **state)
 static void a_dropped_field_or_a_changed_value_warns(void **state)
 {
     (void)state;
-    PLAY("(id INT PRIMARY KEY)", .records = {"1 {'__deleted':true}"}, .rows = "1",
-         .warnings = {"deletes no row"});
+    PLAY("(id INT PRIMARY KEY)", .records = {"1 {'__deleted':true}"}, .rows = "",
+         .refused = "no column for the field __deleted");
+    PLAY("(id INT PRIMARY KEY)", .settings.create_columns = true,
+         .records = {"1 {'__deleted':true}"}, .rows = "1|1");
     PLAY("(a ANY, b ANY, c ANY) STRICT", CREATES, .records = {"- {'a':1e400,'b':1e-400,'c':0e5}"},
          .rows = "'1e400'|'1e-400'|0.0");
     PLAY("(a TEXT, b TEXT)", CREATES, .records = {"- {'a':5,'b':true}"}, .query = "SELECT a FROM t",

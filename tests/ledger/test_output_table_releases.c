@@ -92,7 +92,7 @@ static void kafka_deleted_is_a_plain_column_until_0_4_has_used_the_table(void **
     (void)state;
     PLAY(MARKED, OLDER, .rows = "2|7");
     PLAY(MARKED, OLD, .rows = "2|7");
-    PLAY(MARKED, THROUGH_0_4, .rows = "1|1; 2|0", .warnings = {"a part of the record itself"});
+    PLAY(MARKED, THROUGH_0_4, .settings.exclude = "kafka_deleted", .rows = "1|1; 2|0");
 }
 
 #define PRICE_KEY TYPED(CENTS_FIELD("id"), "{'id':'B88='}")

@@ -86,8 +86,10 @@ static void a_copys_columns_get_nothing_but_fields_in_silence(void **state)
     PLAY("(id INT PRIMARY KEY, a, ts_ms)", .settings.key = TABLE_KEY_KEY,
          .settings.version = (char *)"ts_ms", .records = {"1 {'op':'c','after':{'a':1},'ts_ms':7}"},
          .rows = "1|1|7");
-    PLAY("(a, kafka_offset)", .records = {"- {'a':1,'kafka_offset':777}"}, .rows = "1|10",
-         .warnings = {"kafka_offset gets a part of the record itself"});
+    PLAY("(a, kafka_offset)", .records = {"- {'a':1,'kafka_offset':777}"}, .rows = "",
+         .refused = "output.table.exclude = t.kafka_offset");
+    PLAY("(a, kafka_offset)", .settings.exclude = "t.kafka_offset",
+         .records = {"- {'a':1,'kafka_offset':777}"}, .rows = "1|10");
 }
 
 static void an_event_without_a_key_means_one_row_that_equals_its_before(void **state)
@@ -376,8 +378,8 @@ static void a_truncate_empties_the_table_of_one_partition(void **state)
 static void a_flattened_delete_deletes_unless_the_table_has_its_column(void **state)
 {
     (void)state;
-    PLAY("(id INT PRIMARY KEY, a)", .records = {FLAT, "3 {'a':3,'__deleted':true}"},
-         .rows = "2|2; 3|3", .warnings = {"a boolean __deleted"});
+    PLAY("(id INT PRIMARY KEY, a)", .records = {FLAT, "3 {'a':3,'__deleted':false}"},
+         .rows = "2|2; 3|3");
     PLAY("(id INT PRIMARY KEY, a, __deleted)", .records = {FLAT},
          .rows = "1|1|'true'; 2|2|'false'");
 }

@@ -370,9 +370,6 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
         fits = table_run_judge_retried(table_run, change, at);
     }
     fits = fits && target_fields_note(table_run->targets, target, change, row);
-    if (fits && target->unplaced.topic != NULL) {
-        return true; /* the run will fail */
-    }
     if (fits && !table_run_write(table_run, target, record, err)) {
         return false;
     }

@@ -27,35 +27,21 @@ enum warning {
     WARN_REPEATED_EVENTS,
     WARN_TIME_SPELLING,
     WARN_MISSING_ZONE,
-    WARN_TRUNCATED_NAME,
-    WARN_FIELD_TWICE,
-    WARN_RESERVED_NAME,
 
     /* rows merge, stay, or come twice */
-    WARN_BOOLEAN_DELETED,
     WARN_CASCADE,
     WARN_KEY_FORMAT,
 
     /* a row lacks a value */
-    WARN_NEW_FIELD,
-    WARN_IMPOSSIBLE_COLUMN,
-    WARN_MISSPELT_COLUMN,
-    WARN_ONLY_KEY,
-    WARN_FALSE_SCHEMA,
     WARN_RESET_COLUMN,
 
     /* a row has another value */
     WARN_PLACEHOLDER,
     WARN_SQL_PLACEHOLDER,
-    WARN_MIXED_FIELDS,
     WARN_STRING_OR_BYTES,
     WARN_SWAPPED_UUID,
 
     /* the rows are as the settings ask */
-    WARN_JOINED_TOPICS,
-    WARN_NO_MATCH,
-    WARN_EMPTY_COLUMNS,
-    WARN_DROPPED_HEADERS,
     WARNING_COUNT,
 };
 

@@ -527,5 +527,6 @@ bool field_map_may_add(const struct table_def *def, yyjson_val *name)
 
     return def->count + def->postgres.dropped_count < def->dialect->columns_max &&
            dialect_allows_name(def->dialect, text, strlen(text)) &&
+           table_def_column(def, text, strlen(text), 0) == NULL &&
            !(def->dialect->ignores_case && table_def_column_alike(def, text) != NULL);
 }

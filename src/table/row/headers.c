@@ -1,5 +1,6 @@
 #include "table/row/headers.h"
 
+#include "base/log.h"
 #include "base/count.h"
 #include "formats/framing.h"
 #include "formats/json_writer.h"
@@ -103,24 +104,24 @@ static bool header_is_technical(struct bytes name)
     return false;
 }
 
-void headers_warn(const struct table_def *def, const struct table_settings *settings,
-                  struct bytes headers)
+bool headers_tell_left_out(const struct table_def *def, const struct table_settings *settings,
+                           struct bytes headers)
 {
     enum { NAME_SHOWN_MAX = 60 };
     struct bytes name;
     struct bytes value;
 
     if (!def->is_appended || settings->headers != TABLE_HEADERS_WARN) {
-        return;
+        return false;
     }
-    while (headers.size > 0 && warning_is_due(WARN_DROPPED_HEADERS, 0) &&
-           packed_headers_take(&headers, &name, &value)) {
+    while (headers.size > 0 && packed_headers_take(&headers, &name, &value)) {
         if (!header_is_technical(name)) {
-            warning_say(WARN_DROPPED_HEADERS, 0,
-                        "%s doesn't get the records' headers, such as %.*s. To keep them from now "
-                        "on, set output.table.headers = store; for no warning, ignore",
-                        def->name, name.size < NAME_SHOWN_MAX ? (int)name.size : NAME_SHOWN_MAX,
-                        name.at);
+            log_notice("%s doesn't get the records' headers, such as %.*s. To keep them from now "
+                       "on, set output.table.headers = store; for no notice, ignore",
+                       def->name, name.size < NAME_SHOWN_MAX ? (int)name.size : NAME_SHOWN_MAX,
+                       name.at);
+            return true;
         }
     }
+    return false;
 }

@@ -22,8 +22,8 @@ static inline bool headers_need_column(const struct table_def *def,
 /* The JSON, which is in `room`; null = the record has no headers. */
 struct bytes headers_write(struct bytes headers, struct buffer *room);
 
-/* Says once that a table which keeps every record leaves the producer's headers out. */
-void headers_warn(const struct table_def *def, const struct table_settings *settings,
-                  struct bytes headers);
+/* True: it has logged that a table which keeps every record leaves the producer's headers out. */
+bool headers_tell_left_out(const struct table_def *def, const struct table_settings *settings,
+                           struct bytes headers);
 
 #endif

@@ -98,8 +98,9 @@ bool row_builder_refuse_part(struct row_builder *builder, const struct change_pa
 
 /* Turns a flattened event with __deleted into a delete, unless a column gets that field, and so
  * keeps deleted rows. Debezium writes the string "true". A boolean may be any producer's field, so
- * it counts only in a record of Debezium's. */
-static void row_builder_read_flat_delete(struct row_builder *builder)
+ * it counts only in a record of Debezium's, or for the column that marks deletes. False: the table
+ * is refused. */
+static bool row_builder_read_flat_delete(struct row_builder *builder)
 {
     const struct column *mark = builder->def->parts[FROM_DELETED];
     struct change *change = builder->change;
@@ -109,7 +110,7 @@ static void row_builder_read_flat_delete(struct row_builder *builder)
     if (soft_delete_is_ordinary_field(builder->source->settings) ||
         (builder->finding == FIND_NOTHING &&
          builder->source->settings->deletes != TABLE_DELETES_MARK)) {
-        return;
+        return true;
     }
     if (mark != NULL && mark == table_def_field_column(builder->def, CHANGE_DELETED_FIELD,
                                                        strlen(CHANGE_DELETED_FIELD), 0)) {
@@ -118,21 +119,25 @@ static void row_builder_read_flat_delete(struct row_builder *builder)
     for (size_t i = 0; value == NULL && i < row->extra_count; i++) {
         if (yyjson_equals_str(row->extras[i], CHANGE_DELETED_FIELD)) {
             value = yyjson_obj_iter_get_val(row->extras[i]);
+            if (yyjson_is_true(value) && !change->is_debezium) {
+                return row_refuse_table(row,
+                                        "%s has no column for the field __deleted. Only the string "
+                                        "\"true\" or a tombstone "
+                                        "deletes a row, and no boolean. To keep the field, set: "
+                                        "output.create.columns = true",
+                                        builder->def->name);
+            }
             row->extras[i] = row->extras[--row->extra_count];
         }
     }
-    if (yyjson_equals_str(value, "true") || (change->is_debezium && yyjson_is_true(value))) {
+    if (yyjson_equals_str(value, "true") || yyjson_is_true(value)) {
         change->op = CHANGE_DELETE;
         change->before = change->row;
         if (builder->finding != FIND_NOTHING) { /* a new row needs the values */
             change->row = (struct change_part){.text.size = -1};
         }
-    } else if (yyjson_is_true(value)) {
-        warning_say(WARN_BOOLEAN_DELETED, builder->def->subject,
-                    "%s: a boolean __deleted deletes no row, and is left out. For a delete, send "
-                    "the string \"true\", or a tombstone",
-                    builder->def->name);
     }
+    return true;
 }
 
 /* True: output.table.deletes = ignore leaves the record out, even if its key doesn't fit. The
@@ -376,15 +381,20 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
         row->cells[i].may_be_unchanged_toast = false;
     }
     change->is_debezium |= source->settings->types == TABLE_TYPES_DEBEZIUM;
-    row->has_usual_fields = source->is_matched;
     if (!source->is_matched) {
         row_builder_match(&builder, &change->row);
     }
     if (!row_builder_choose_key(&builder)) {
         return make_ignored(&builder);
     }
-    if (change->event == NULL && !(def->form & FORM_KEEPS_ENVELOPE)) {
-        row_builder_read_flat_delete(&builder);
+    if (builder.twice != NULL) {
+        return row_builder_refuse(
+            &builder, builder.twice->name,
+            "the field comes twice, with different values. A column kafka_value keeps both");
+    }
+    if (change->event == NULL && !(def->form & FORM_KEEPS_ENVELOPE) &&
+        !row_builder_read_flat_delete(&builder)) {
+        return false;
     }
     def->cache.has_delete_events |= change->op == CHANGE_DELETE;
     def->cache.has_plain_rows |= change->op == CHANGE_WRITE && change->event == NULL;

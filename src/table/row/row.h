@@ -63,7 +63,6 @@ struct row {
     enum row_op op;
     const struct table_key *key; /* NULL = no key identifies the row */
     struct cell *cells, *others; /* one for each of the table's columns */
-    bool has_usual_fields;       /* as source->is_matched */
     bool is_insert;              /* the source had no row with its key before */
     bool may_have_new_key;       /* an update may hide a change of key: warn if it finds no row */
     bool is_ignored;             /* a ROW_SKIP that the settings ask for */

@@ -19,6 +19,7 @@ struct row_builder {
     struct change *change;
     struct cell_rules rules;
     enum row_finding finding;
+    const struct column *twice; /* its field comes twice, with different values; or NULL */
 };
 
 /* ---- row.c ---- */

@@ -40,6 +40,27 @@ static void row_match_omitted(struct row *row, const struct table_def *def,
     }
 }
 
+/* True: the column of the field `name` gets a part of the record, or another field whose name
+ * PostgreSQL truncates to the same. With --append, kafka_raw has such a field. */
+static bool column_is_taken(const struct table_def *def, struct column *column, struct bytes name)
+{
+    enum { CHARACTER_BYTES_MAX = 4 };
+    uint64_t hash;
+
+    if (column->source != FROM_FIELD) {
+        return !def->is_appended && strcmp(name.at, CHANGE_DELETED_FIELD) != 0 &&
+               !jdbc_prefers_field(def, column);
+    }
+    if (column->name_size + CHARACTER_BYTES_MAX <= def->dialect->name_max || def->is_appended) {
+        return false;
+    }
+    hash = bytes_fnv(BYTES_FNV_FIRST, name);
+    if (column->field_hash == 0) {
+        column->field_hash = hash;
+    }
+    return column->field_hash != hash;
+}
+
 void row_builder_match(struct row_builder *builder, const struct change_part *part)
 {
     struct row *row = builder->row;
@@ -72,20 +93,14 @@ void row_builder_match(struct row_builder *builder, const struct change_part *pa
                 (struct field){.json = yyjson_obj_iter_get_val(name), .type = member};
         } else if (yyjson_obj_get(part->json, text) == row->fields[near].json &&
                    !table_def_keeps_value(builder->def) && !builder->def->is_appended) {
-            warning_say(WARN_FIELD_TWICE, column->subject,
-                        "%s: a record has the same field twice, and the column %s gets the "
-                        "first value. A column kafka_value keeps both",
-                        builder->def->name, column->name);
+            builder->twice = yyjson_equals(row->fields[near].json, yyjson_obj_iter_get_val(name))
+                                 ? builder->twice
+                                 : column;
         }
-        if (column->source != FROM_FIELD && strcmp(text, CHANGE_DELETED_FIELD) != 0 &&
-            !jdbc_prefers_field(builder->def, column) && !builder->def->is_appended) {
-            warning_say(WARN_RESERVED_NAME, column->subject,
-                        "%s: the column %s gets a part of the record itself, and not the field of "
-                        "that name. To keep that field, rename it in the source",
-                        builder->def->name, column->name);
+        if (column_is_taken(builder->def, column,
+                            (struct bytes){.at = text, .size = (int64_t)yyjson_get_len(name)})) {
+            row->extras[row->extra_count++] = name;
         }
-        cell_note_field_name(builder->def, column,
-                             (struct bytes){.at = text, .size = (int64_t)yyjson_get_len(name)});
         column->has_field = true;
         near++;
     }
@@ -104,7 +119,9 @@ void row_keep_usual(const struct row *row, struct table_def *def, const struct c
     table_def_forget_usual(def);
     def->cache.usual_map = def->map;
     for (size_t i = 0; i < row->extra_count; i++) {
-        may_keep &= !yyjson_is_null(yyjson_obj_iter_get_val(row->extras[i]));
+        may_keep &= !yyjson_is_null(yyjson_obj_iter_get_val(row->extras[i])) &&
+                    table_def_field_column(def, change_json_name(row->extras[i]),
+                                           yyjson_get_len(row->extras[i]), 0) == NULL;
     }
     def->cache.usual_fields = mem_array(names.max, sizeof(*def->cache.usual_fields));
     for (yyjson_val *name; may_keep && (name = yyjson_obj_iter_next(&names)) != NULL;) {
@@ -140,6 +157,8 @@ bool row_match_usual(struct row *row, const struct table_def *def, const struct 
             }
         } else if (row->fields[usual->column - def->columns].json == NULL) {
             row->fields[usual->column - def->columns].json = yyjson_obj_iter_get_val(name);
+        } else {
+            return false; /* row_builder_match compares the two values */
         }
     }
     return true;

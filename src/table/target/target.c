@@ -84,7 +84,6 @@ static void target_free(struct target *target)
     free(target->schema);
     free(target->near_miss.field);
     strlist_deinit(&target->topics);
-    strlist_deinit(&target->warnings.left_out);
     unplaced_fields_deinit(&target->unplaced);
     table_def_free(target->def);
     ddl_deinit(&target->ddl);
@@ -267,7 +266,6 @@ bool target_define(struct targets *targets, struct target *target, struct table_
     }
     target->warnings.is_empty_told = false; /* a new column may stay empty, too */
     target->warnings.records = 0;
-    target->warnings.left_out_hash = 0;
     targets->needs_ranks = true;
     return true;
 }
@@ -275,17 +273,15 @@ bool target_define(struct targets *targets, struct target *target, struct table_
 static bool target_check_sharing(const struct targets *targets, struct target *target,
                                  struct err *err)
 {
-    const uint64_t subject = warning_subject(target->name);
-
-    if (target->topics.count < 2 || strchr(targets->config->output_table, '{') == NULL) {
+    if (target->topics.count < 2 || target->warnings.is_sharing_told ||
+        strchr(targets->config->output_table, '{') == NULL) {
         return true;
     }
     if (targets->config->table.match != NULL) { /* a router often joins shards */
-        warning_say(
-            WARN_JOINED_TOPICS, subject,
-            "output.table.match joins the topics '%s' and '%s' in the same table, %s. If it "
-            "has a key, their records with equal keys replace each other",
-            target->topics.items[0], target->topics.items[1], target->name);
+        target->warnings.is_sharing_told = true;
+        log_notice("output.table.match joins the topics '%s' and '%s' in the same table, %s. If it "
+                   "has a key, their records with equal keys replace each other",
+                   target->topics.items[0], target->topics.items[1], target->name);
         return true;
     }
     return err_set(

@@ -26,10 +26,8 @@ struct unplaced_fields {
 
 /* State for what the log says about a table. */
 struct target_warnings {
-    int64_t records;         /* with fields, so far */
-    struct strlist left_out; /* fields without a column that the log has named */
-    uint64_t left_out_hash;  /* of the last record's fields without a column */
-    bool has_batch;          /* a batch with fields has ended since the start */
+    int64_t records; /* with fields, so far */
+    bool has_batch;  /* a batch with fields has ended since the start */
     bool is_sharing_told, is_headers_told;
     bool is_empty_told; /* of columns without a field, under this definition */
     size_t last_record; /* index of this run's last record with fields, plus 1; 0 = none */

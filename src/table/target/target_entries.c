@@ -62,12 +62,12 @@ static void targets_judge_list(struct targets *targets, const char *setting, con
     strlist_deinit(&entries);
 }
 
-static void targets_warn_of_match(const struct targets *targets)
+static void targets_warn_of_match(struct targets *targets)
 {
     const char *match = targets->config->table.match;
     bool fits = false;
 
-    if (match == NULL || targets->topic_count == 0 || !warning_is_due(WARN_NO_MATCH, 0)) {
+    if (match == NULL || targets->topic_count == 0 || targets->is_match_judged) {
         return;
     }
     for (size_t i = 0; !fits && i < targets->topic_count; i++) {
@@ -76,13 +76,12 @@ static void targets_warn_of_match(const struct targets *targets)
         fits = name != NULL;
         free(name);
     }
-    if (fits) {
-        warning_mute(WARN_NO_MATCH, 0);
+    targets->is_match_judged = true;
+    if (!fits) {
+        log_notice("output.table.match fits no topic, so '%s' fills the table %s. The expression "
+                   "must fit a topic's whole name",
+                   targets->topics[0]->topic, targets->topics[0]->target->name);
     }
-    warning_say(WARN_NO_MATCH, 0,
-                "output.table.match fits no topic, so '%s' fills the table %s. The expression must "
-                "fit a topic's whole name",
-                targets->topics[0]->topic, targets->topics[0]->target->name);
 }
 
 void targets_warn_of_entries(struct targets *targets)

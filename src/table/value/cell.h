@@ -90,9 +90,6 @@ const char *cell_fill_text(struct cell *cell, const struct table_def *def,
 /* Fills the cell with a string, a number or a boolean as it is, without a check. */
 void cell_take_scalar(struct cell *cell, struct yyjson_val *json);
 
-/* The field `name` has found the column. Warns if a field of another name has found it, too. */
-void cell_note_field_name(const struct table_def *def, struct column *column, struct bytes name);
-
 /* True: the text is Debezium's placeholder for any type, as a string or as JSON. A zero byte must
  * follow the text. */
 bool cell_is_placeholder(struct bytes text);

@@ -4,26 +4,6 @@
 
 #include <yyjson.h>
 
-void cell_note_field_name(const struct table_def *def, struct column *column, struct bytes name)
-{
-    enum { CHARACTER_BYTES_MAX = 4 };
-    uint64_t hash;
-
-    if (column->name_size + CHARACTER_BYTES_MAX <= def->dialect->name_max) {
-        return;
-    }
-    hash = bytes_fnv(BYTES_FNV_FIRST, name);
-    if (column->field_hash == 0) {
-        column->field_hash = hash;
-    } else if (column->field_hash != hash && !def->is_appended) { /* kafka_raw has both */
-        warning_say(WARN_TRUNCATED_NAME, column->subject,
-                    "%s: the field %.*s shares the column %s with another field, as PostgreSQL "
-                    "truncates names at 63 bytes. Their values get mixed or lost: give the fields "
-                    "shorter names in the source",
-                    def->name, err_fit(name.at, 200), name.at, column->name);
-    }
-}
-
 /* For a cell that has a field of bytes. MySQL's uuid_to_bin(x, 1) moves the digit with a UUID's
  * version, 1, to the front, and no event tells of that. */
 void cell_warn_of_uuid(const struct table_def *def, struct column *column, const struct cell *cell)

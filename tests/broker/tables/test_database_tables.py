@@ -153,13 +153,7 @@ COLUMNS = {
     "event_null": Scene("id int PRIMARY KEY, a int DEFAULT 1", [("1", event({"a": None})), ("2", event({}))], [(1, None), (2, 1)]),
     "loses": Scene("id int PRIMARY KEY, a int, note text", [("1", {"a": 1, "note": "x"}), ("2", {"a": 1, "note": "x"})],
                    [(1, 2, None), (2, 2, None)], later=[("1", {"a": 2}), ("2", {"a": 2})]),
-    "capitals": again("a int, shopId int", {"a": 1, "shopId": 2}, (1, None), "fields of these names: shopid"),
     "long_names": Scene(f"{LONG} int PRIMARY KEY, x{LONG} int", [({LONG: 1}, {f"x{LONG}": 2})], [(1, 2)]),
-    "same_beginning": Scene(f"{LONG} int", [(None, {f"{LONG}a": 1})], [(1,), (2,), (3,)],
-                            later=[(None, {f"{LONG}b": 2}), (None, {f"{LONG}c": 3})], warnings=("shares the column",)),
-    "left_out_type": again("a int, price text", event({"b": 1}), (None, None), "include.unknown.datatypes"),
-    "later_field": Scene("a int", [(None, {"a": 1})], [(1,), (2,), (3,)], later=[(None, {"a": 2, "b": 1}), (None, {"a": 3, "b": 1})],
-                         warnings=('ALTER TABLE s.later_field ADD COLUMN IF NOT EXISTS "b" bigint',)),
 }
 TYPES = {
     "zone_converted": again("at timestamp", {"at": "2026-12-24T08:00-04:00"}, ("2026-12-24T12:00:00",)),
@@ -276,9 +270,25 @@ def test_a_full_table_gets_no_more_columns(new_copy_job, database):
     database.run(f"CREATE TABLE t ({', '.join(f'c{n} boolean' for n in range(1599))}); ALTER TABLE t DROP c0")
     case = new_copy_job({"public.t": 1}, **{"output.create.columns": "true"})
     produce(case, {"db.public.t": [(None, {"c1": True, "last": 1, "more": 2})]})
-    assert case.service.run("--until-end") == 0, case.service.log_tail()
+    case.until_end(77)
+    assert "output.table.exclude = public.t.more" in case.service.log()
+    case.service.settings["output.table.exclude"] = "public.t.more"
+    case.until_end()
     assert database.rows("SELECT last FROM t") == [(1,)]
-    assert "can't have a column for these fields, which are left out: more" in case.service.log()
+
+
+@pytest.mark.parametrize("fields, line", [({"shopId": 2}, "rename = public.t.shopId:shopid"), ({"b": 2}, "exclude = public.t.b"),
+                                          ({"xmin": 2, "oncesink_deletes": 3}, "exclude = public.t.xmin, public.t.oncesink_deletes")])
+def test_a_field_without_a_column_stops_for_one_line(new_copy_job, database, fields, line):
+    database.run("CREATE TABLE t (a int, shopid int)")
+    case = new_copy_job({"public.t": 1}, **{"on.bad.record": "set-aside"})
+    produce(case, {"db.public.t": [(None, {"a": 1, **fields})]})
+    case.until_end(77)
+    assert f"set: output.table.{line}" in case.service.log() and database.rows("TABLE t") == []
+    setting, _, entries = line.partition(" = ")
+    case.service.settings[f"output.table.{setting}"] = entries
+    case.until_end()
+    assert database.rows("TABLE t") == [(1, fields.get("shopId"))]
 
 
 def test_a_batch_that_waits_for_a_migration_is_written_for_the_new_columns(new_copy_job, database, name):
@@ -361,7 +371,6 @@ def test_no_key_and_columns_on_request(play):
         "log": Scene("id serial PRIMARY KEY, a int", [("7", {"id": 9, "a": 1}), ("7", event({"a": 2}, "u"))], [(1, 1), (2, 2)]),
         "grows": Scene("a int", [(None, {"a": 1, "never": None})], [(1, None, None, None), (1, "x", 1.5, None), (2, None, None, "1970-01-02")],
                        later=[(None, {"a": 1, "b": "x", LONG: 1.5}), (None, typed(a=({"type": "int32"}, 2), day=(DAY, 1)))]),
-        "system": again("a int", {"a": 1, "xmin": 2, "oncesink_deletes": 3}, (1,), "left out: xmin, oncesink_deletes"),
     }, **{"output.table.key": "none", "output.create.columns": "true"})
 
 

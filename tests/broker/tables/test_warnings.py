@@ -93,20 +93,11 @@ DEFAULTS = Job({}, {
     "DRIFT": Cause("@.*new fields are required", f"{ID}, v int, w int", [Table(v=INT, w=required(INT)).event(2, 2, 2)], before=[OLD]),
     "ZERO_KEY": Cause("@: a delete's key has zero", f"{ID}, v int", [NARROW.event(0, 5, op="d")]),
     "UPDATE_WITHOUT_ROW": Cause("@: an update has found no row", f"{ID}, mail text", [MAILS.event(1, "a", op="u")], [MAILS.event(2, "b", op="u")]),
-    "TRUNCATED_NAME": Cause("@: .*shares the column", f"{LONG} int", [(None, {f"{LONG}{end}": 1}) for end in "ab"]),
-    "FIELD_TWICE": Cause("@: a record has the same field twice", "a int", [(None, '{"a":1,"a":2}')]),
-    "RESERVED_NAME": Cause("@: .*gets a part of the record itself", "kafka_offset bigint", value(kafka_offset=7)),
-    "BOOLEAN_DELETED": Cause("@: a boolean __deleted deletes no row", ID, [(ONE, {"__deleted": True})]),
     "CASCADE": Cause("a delete in parent cascades to \"?@", ID, [(ONE, event("c", ONE) | {"source": {"connector": "mysql"}})], beside="parent",
                      sql=f"CREATE TABLE parent ({ID}); ALTER TABLE @ ADD FOREIGN KEY (id) REFERENCES parent ON DELETE CASCADE"),
-    "NEW_FIELD": Cause("@ has no column for these new fields", "a int", value(a=1, b=2), before=value(a=1)),
-    "IMPOSSIBLE_COLUMN": Cause("@ can't have a column for these fields", "a int", value(a=1, xmin=2)),
-    "MISSPELT_COLUMN": Cause("columns of @ stay empty", "a int, shopid int", value(a=1, shopId=2)),
-    "FALSE_SCHEMA": Cause("@: .*its field schema is left out", "a int", value(schema="v1", payload={"a": 1})),
     "PLACEHOLDER": Cause("@: .*placeholder for a large value, as each record", "a text", [(None, event("c", {"a": UNAVAILABLE}))]),
     "SWAPPED_UUID": Cause("@: .*swapped parts", "a uuid",
                           value(schema=BYTES_A, payload={"a": base64.b64encode(bytes.fromhex("1026babaccccd780956456b8c6560245")).decode()})),
-    "EMPTY_COLUMNS": Cause("columns of @ stay empty", "price int", value(name="x")),
 })
 
 JOBS = {
@@ -117,24 +108,20 @@ JOBS = {
         "REPEATED_EVENTS": Cause("@: Debezium seems to repeat", "id int", [(None, event("c", ONE, pos=pos, **BINLOG)) for pos in (9, 4)]),
         "RESET_COLUMN": Cause("@: .*the default in the excluded column own", "id int, own int", [(None, event("u", ONE, ONE))],
                               before=[(None, event("c", ONE))]),
-        "MIXED_FIELDS": Cause("@: the mapping mixes the field", f"{ID}, b int", [(ONE, {"a": 1}), (ONE, {"b": 2})]),
     }),
     "creating": Job(CREATE | {"output.alter.columns": "true"}, earlier={}, causes={
     }),
     "version": Job(table(key="key", version="v", types="debezium", include="text_version.v, nothing"), {
     }),
     "ignoring": Job(table(upsert="ignore", include="duplicates_stay.a"), {
-        "ONLY_KEY": Cause("names no column of @", f"{ID}, b int", [(ONE, {"b": 1})]),
     }),
     "no match": Job(table(match="other-(.*)") | {"output.table": "{1}"} | CREATE, {
-        "NO_MATCH": Cause("output.table.match fits no topic", None, value(a=1)),
     }),
     "SQLite": Job(CREATE, in_ledger=True, earlier={}, causes={
         "TIME_SPELLING": Cause("@: .*another spelling of that time", "id int, at text PRIMARY KEY",
                                [Table(key=("at",), at=required(INSTANT)).event(1, "2026-12-24T10:00:00.120Z", mysql="shop")]),
     }),
     "Avro": Job(table(rules="append") | CREATE | {"value.format": "avro:a.avsc"}, files={"a.avsc": AVRO}, causes={
-        "DROPPED_HEADERS": Cause("@ doesn't get the records' headers", None, [(None, PAID, {"ce_type": "Paid"})]),
     }),
     "Avro that evolves": Job(table(rules="append") | CREATE | {"value.format": "avro:bytes.avsc"}, earlier={"value.format": "avro:string.avsc"}, files={
         f"{kind}.avsc": json.dumps({"type": "record", "name": "Paid", "fields": [{"name": "a", "type": {"type": "map", "values": kind}}]})
@@ -157,7 +144,6 @@ JOBS = {
     }),
 
     "router": Job(CREATE | {"output.table": "{1}", "output.table.match": r".*\.(joined_topics).*"}, causes={
-        "JOINED_TOPICS": Cause("joins the topics .* in the same table, @", None, value(a=1), beside="joined_topics_2"),
     }),
 }
 
@@ -290,9 +276,9 @@ def test_the_page_shows_that_rows_may_be_wrong(new_case, tmp_path):
     case = new_case({"in": 1}, **CREATE, **{"output.table": "t", "http.listen": LISTEN})
     case.service.start()
     assert "hidden" in section()[0]
-    case.feed((None, '{"<b>":1,"<b>":2}'))
-    wait_until(lambda: "name-clash" in get(case.service, "/data.json")[1])
+    case.feed(*[(None, event("c", {"<b>": text})) for text in ("x", UNAVAILABLE)])
+    wait_until(lambda: "placeholder" in get(case.service, "/data.json")[1])
     attributes, content = section()
     shown = html.unescape(re.sub(r"(\s*<[^>]*>\s*)+", "\n", content))
     assert attributes == "" and re.search(
-        r"^\nRows may be wrong\n.*\n[-0-9: ]+\nname-clash\n1\nt: a record has the same field twice, and the column <b> gets", shown, re.S), shown
+        r"^\nRows may be wrong\n.*\n[-0-9: ]+\nplaceholder\n1\nt: the column <b> gets", shown, re.S), shown
