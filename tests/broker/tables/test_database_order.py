@@ -6,7 +6,7 @@ import time
 import pytest
 
 from changes import UNAVAILABLE
-from recover import do, follow
+from recover import do
 from registry import Registry
 from sql_case import encoded
 
@@ -96,17 +96,6 @@ def test_the_refusal_of_a_zero_character_names_its_column_and_the_way_out(new_ca
     assert database.rows("SELECT a FROM t") == [("fine",)]
 
 
-def retry_with(case, settings):
-    """The settings alone leave the row refused. Follows that message."""
-    case.service.settings.update(settings)
-    case.until_end(77)
-    assert "for a new format or output.table.types, set it aside and retry it" in case.service.log()
-    case.service.settings["on.bad.record"] = "keep"
-    case.until_end()
-    follow(case.service, "retry")
-    case.until_end()
-
-
 def test_the_advice_to_give_a_field_its_type_leads_out(new_case, database):
     database.run("CREATE TABLE t (id int PRIMARY KEY, day date)")
     case = new_case({"in": 1}, **{"output.database": database.address, "output.table": "t"})
@@ -129,12 +118,8 @@ def test_a_forgotten_key_format_is_named(new_case, database, exists):
     assert "key.format" in case.service.log() and "U+0000" not in case.service.log()
     with Registry() as registry:
         registry.answers["/schemas/ids/1"] = (200, {"schemaType": "JSON", "schema": "{}"})
-        settings = {"key.format": "registry", "schema.registry.url": registry.url}
-        if exists:
-            retry_with(case, settings)
-        else:
-            case.service.settings.update(settings)
-            case.until_end()
+        case.service.settings.update({"key.format": "registry", "schema.registry.url": registry.url})
+        case.until_end()
     assert database.rows("SELECT id::text, a::text FROM t") == [("7", "1")]
 
 
