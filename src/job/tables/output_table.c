@@ -13,9 +13,7 @@
 #include "table/change/change_order.h"
 #include "config/config_list.h"
 #include "table/ddl/append.h"
-#include "table/def/table_form.h"
 #include "table/row/exclusion.h"
-#include "table/row/headers.h"
 #include "table/row/jdbc.h"
 #include "table/row/later_events.h"
 #include "table/target/near_miss.h"
@@ -25,7 +23,7 @@
 
 /* ---- a record ---- */
 
-static struct topic_target *table_run_topic(const struct table_run *table_run, size_t record)
+struct topic_target *table_run_topic(const struct table_run *table_run, size_t record)
 {
     const struct batch_run *run = table_run->run;
 
@@ -98,8 +96,8 @@ void table_run_read(const struct table_run *table_run, struct change *change, si
     append_read_event(change, topic->target->def, &table_run->targets->config->table);
 }
 
-static bool table_run_set_aside(struct table_run *table_run, size_t record, const char *reason,
-                                struct err *err)
+bool table_run_set_aside(struct table_run *table_run, size_t record, const char *reason,
+                         struct err *err)
 {
     struct batch_run *run = table_run->run;
     struct input_record *input = &run->records->items[record];
@@ -118,156 +116,6 @@ static bool table_run_set_aside(struct table_run *table_run, size_t record, cons
     input->fate = RECORD_SET_ASIDE;
     batch_run_add_aside(run, record, reason);
     return true;
-}
-
-/* ---- missing tables and columns ---- */
-
-/* Refuses the table, since Debezium's records don't tell the type of a new column. */
-static bool table_run_refuse_guess(struct table_run *table_run, const struct target *target,
-                                   size_t record, struct err *err)
-{
-    (void)row_refuse_table(
-        &table_run->row,
-        "%s: %s: Debezium's records have no schema with its types, so the job creates no column "
-        "for them. Create the table or the column with the source's types, and add the word "
-        "debezium to output.table.types. Or let the connector write JSON with schemas, or Avro",
-        target->name, target->ddl.untyped);
-    return table_run_set_aside(table_run, record, table_run->row.fault, err);
-}
-
-/* After row_make, with output.create.columns: notes a new column for each field that has none. */
-static void table_run_note_extras(struct table_run *table_run, const struct topic_target *topic,
-                                  const struct change *change)
-{
-    struct target *target = topic->target;
-    const struct row *row = &table_run->row;
-    const struct table_settings *settings = &table_run->targets->config->table;
-
-    if (settings->deletes == TABLE_DELETES_MARK && target->def->parts[FROM_DELETED] == NULL) {
-        /* target_check has found that the column may be added. */
-        (void)ddl_add_deleted(&target->ddl, target->def, target->def->dialect, settings);
-        table_run->needs_ddl = target->needs_ddl = true;
-    }
-    if (headers_need_column(target->def, settings)) { /* the same */
-        (void)ddl_add_part(&target->ddl, target->def, target->def->dialect, FROM_HEADERS);
-        table_run->needs_ddl = target->needs_ddl = true;
-    }
-    if (settings->create_columns && append_add_columns(&target->ddl, target->def, change)) {
-        table_run->needs_ddl = target->needs_ddl = true;
-    }
-    if (!settings->create_columns || (target->def->form & FORM_KEEPS_ENVELOPE)) {
-        return;
-    }
-    for (size_t i = 0; change->row.json != NULL && i < row->extra_count; i++) {
-        /* The record may be refused for its capitals. Then the user renames the column. */
-        if ((row->fault[0] == '\0' ||
-             table_def_column_alike(
-                 target->def, field_map_column_name(target->def->map,
-                                                    change_json_name(row->extras[i]))) == NULL) &&
-            ddl_add_field(&target->ddl, target->def, change, row->extras[i])) {
-            /* A field that was merely left out has its own values in the older rows. */
-            if (change->is_debezium
-                    ? strlist_has(&topic->drift.new_fields, change_json_name(row->extras[i]))
-                    : target->def->is_jdbc) {
-                ddl_fill_older_rows(&target->ddl, target->def, change, row->extras[i]);
-            }
-            table_run->needs_ddl = target->needs_ddl = true;
-        }
-    }
-}
-
-/* The table is missing: notes the columns that this record needs. As long as no column is known, a
- * delete is skipped, and a record without fields is set aside. */
-static bool table_run_note_missing(struct table_run *table_run, struct target *target,
-                                   const struct change *change, size_t record, struct err *err)
-{
-    const struct config *config = table_run->targets->config;
-    const struct dialect *dialect = table_run->targets->dialect;
-    struct field_map *map = table_run_topic(table_run, record)->map;
-    const char *missing;
-
-    /* The primary key would be the text kafka_key, in which PostgreSQL refuses a zero byte. */
-    if (config->table.create_tables && config->table.key == TABLE_KEY_KEY && !dialect->is_ledger &&
-        (map == NULL || map->key_fields.count == 0) && change_writes_row(change) &&
-        change->key.text.size > 0 && change->key.text.at[0] == '\0') {
-        return table_run_set_aside(
-            table_run, record,
-            "key: begins like a schema registry's id or a binary number: set key.format", err);
-    }
-    if (!append_check_format(config, change, err)) {
-        return err_about(err, table_run_topic(table_run, record)->topic);
-    }
-    missing = ddl_add_change(&target->ddl, dialect, map, &config->table, change);
-    ddl_add_origin(&target->ddl, dialect, map, &config->table, change, target->topics.count > 1);
-    if (target->ddl.untyped != NULL) {
-        return table_run_refuse_guess(table_run, target, record, err);
-    }
-    if (ddl_has_columns(&target->ddl) || !config->table.create_tables) {
-        table_run->needs_ddl = target->needs_ddl = true;
-        return true;
-    }
-    if (!change_writes_row(change)) {
-        return true;
-    }
-    if (!row_refuse_schema_id(&table_run->row, &change->row, "value")) {
-        row_refuse(&table_run->row, missing != NULL ? missing : "value",
-                   missing != NULL
-                       ? "missing"
-                       : "no JSON object with fields, of which a table could be created");
-    }
-    return table_run_set_aside(table_run, record, table_run->row.fault, err);
-}
-
-/* ---- a key that has gained fields ---- */
-
-/* Events with the old key need the old primary key to find their rows. So the batch ends before the
- * first event with the new key, but keeps those with the old one that other partitions still have.
- * True: the record is that event, or comes after it. */
-static bool table_run_ends_before(struct table_run *table_run, const struct change *change,
-                                  size_t record)
-{
-    const struct batch_run *run = table_run->run;
-    struct topic_target *topic = table_run_topic(table_run, record);
-    struct target *target = topic->target;
-    uint32_t range = run->records->items[record].range;
-    bool has_gained = target->def != NULL &&
-                      alter_check_key(&target->alter, target->def, change, &topic->drift.source);
-
-    if (table_run->rekeyed == NULL && has_gained) {
-        table_run->rekeyed = target;
-        table_run->rekeyed_record = record;
-        table_run->ends = mem_array(run->batch->range_count, sizeof(*table_run->ends));
-        for (size_t i = 0; i < run->batch->range_count; i++) {
-            table_run->ends[i] = SIZE_MAX;
-        }
-    }
-    if (table_run->rekeyed == NULL ||
-        (target == table_run->rekeyed && !has_gained && table_run->ends[range] == SIZE_MAX)) {
-        target->run_records++;
-    } else if (table_run->ends[range] == SIZE_MAX) {
-        table_run->ends[range] = record;
-    }
-    return table_run->rekeyed != NULL;
-}
-
-/* The key changes at once if the table has no older event in the batch. A retry and a sample can't
- * end earlier. */
-static void table_run_rekey(struct table_run *table_run)
-{
-    struct target *target = table_run->rekeyed;
-    struct change change;
-
-    table_run->needs_ddl = true;
-    if (target->run_records > 0 && !table_run->run->is_retry &&
-        !batch_run_is_sample(table_run->run)) {
-        return;
-    }
-    table_run_read(table_run, &change, table_run->rekeyed_record);
-    alter_add_key(&target->alter, target->def, &change);
-    change_deinit(&change);
-    target->needs_ddl = true;
-    free(table_run->ends);
-    table_run->ends = NULL;
 }
 
 /* ---- all records ---- */

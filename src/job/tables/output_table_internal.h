@@ -42,12 +42,17 @@ MUST_CHECK bool table_run_init(struct table_run *table_run, struct output_table 
 void table_run_deinit(struct table_run *table_run);
 
 /* `record` is an index of the run's records. change_deinit frees the change. */
+struct topic_target *table_run_topic(const struct table_run *table_run, size_t record);
 struct target *table_run_target(const struct table_run *table_run, size_t record);
 void table_run_read(const struct table_run *table_run, struct change *change, size_t record);
 
 /* row_make, into table_run->row. `is_matched`: row_match_usual has accepted the change. */
 bool table_run_make_row(struct table_run *table_run, struct change *change, size_t record,
                         bool is_matched);
+
+/* Sets the record aside. Fails instead if the row has a fault of the whole table. */
+MUST_CHECK bool table_run_set_aside(struct table_run *table_run, size_t record, const char *reason,
+                                    struct err *err);
 
 /* Makes table->run, and does all that comes before the first record is taken. Also after a failure
  * the caller frees the run. */
@@ -81,5 +86,29 @@ void output_table_check_topics(struct targets *targets, struct topic_target *top
 void output_table_follow_repeats(const struct batch_run *run, struct tombstones *tombstones,
                                  struct topic_target *topic, const struct change *change,
                                  struct row *row);
+
+/* ---- output_table_ddl.c ---- */
+
+/* Refuses the table, since Debezium's records don't tell the type of a new column. */
+MUST_CHECK bool table_run_refuse_guess(struct table_run *table_run, const struct target *target,
+                                       size_t record, struct err *err);
+
+/* After row_make, with output.create.columns: notes a new column for each field that has none. */
+void table_run_note_extras(struct table_run *table_run, const struct topic_target *topic,
+                           const struct change *change);
+
+/* The table is missing: notes the columns that this record needs. As long as no column is known, a
+ * delete is skipped, and a record without fields is set aside. */
+MUST_CHECK bool table_run_note_missing(struct table_run *table_run, struct target *target,
+                                       const struct change *change, size_t record, struct err *err);
+
+/* Events with the old key need the old primary key to find their rows. So the batch ends before the
+ * first event with the new key, but keeps those with the old one that other partitions still have.
+ * True: the record is that event, or comes after it. */
+bool table_run_ends_before(struct table_run *table_run, const struct change *change, size_t record);
+
+/* The key changes at once if the table has no older event in the batch. A retry and a sample can't
+ * end earlier. */
+void table_run_rekey(struct table_run *table_run);
 
 #endif
