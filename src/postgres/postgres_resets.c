@@ -1,5 +1,5 @@
-/* What only the table knows, and a write's answer tells: an update has found no row, a new row has
- * got Debezium's placeholder, or a truncate has spared rows. */
+/* What only the table knows, and a write's answer tells: an update has found no row, or a new row
+ * has got Debezium's placeholder. */
 #include "postgres/postgres_writer.h"
 
 #include "base/log.h"
@@ -80,9 +80,7 @@ void postgres_resets_warn(const struct postgres *postgres, const struct postgres
     for (int row = 0; row < postgres_row_count(postgres); row++) {
         const char *flags = postgres_text(postgres, row, 0);
 
-        if (flags[0] == '+') {
-            row_warn_of_spared(table->def, flags + 1);
-        } else if (flags[0] == '-') {
+        if (flags[0] == '-') {
             warn_of_new_placeholder(table, strtoul(flags + 1, NULL, 10) - 1);
         }
     }

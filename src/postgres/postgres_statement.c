@@ -409,21 +409,6 @@ static void add_deletion_or_refusal(struct buffer *text, const struct postgres_w
     free(guard);
 }
 
-static void add_spared(struct buffer *text, const struct postgres_writer *writer)
-{
-    const struct column *deleted = writer->guard.parts[FROM_DELETED];
-    const char *topic = writer->guard.parts[FROM_TOPIC]->sql_name;
-
-    strbuf_add(text, "SELECT concat('+', t.%s) FROM %s%s t, ", topic,
-               writer->def->postgres.has_children ? "ONLY " : "", writer->def->name);
-    add_source(text, writer, 1);
-    strbuf_add(text, " s WHERE t.%s <> s.%s", topic, topic);
-    if (deleted != NULL) {
-        strbuf_add(text, " AND t.%s IS DISTINCT FROM s.%s", deleted->sql_name, deleted->sql_name);
-    }
-    strbuf_add(text, " LIMIT 1");
-}
-
 /* If an index has the key, OFFSET 0 makes the planner look each row up. For a join it would expect
  * each lookup to search all partitions, and might read them all instead. */
 static void add_erases(struct buffer *text, const struct postgres_writer *writer,
@@ -536,9 +521,6 @@ char *statement_text(const struct postgres_writer *writer, enum statement statem
         break;
     case STATEMENT_TRUNCATE:
         add_deletion_or_refusal(&text, writer, &lists, ROWS_TRUNCATE);
-        break;
-    case STATEMENT_SPARED:
-        add_spared(&text, writer);
         break;
     case STATEMENT_NOT_IN_PLACE:
         add_not_in_place(&text, writer, &lists);

@@ -144,12 +144,7 @@ static bool chunk_send_special(struct chunk *chunk, const struct round_row *plan
 
     if (op == ROWS_TRUNCATE) {
         postgres_writer_add_to_arrays(writer, line, false);
-        ok = chunk_send(chunk, STATEMENT_TRUNCATE, planned, err);
-        if (!ok || writer->guard.parts[FROM_TOPIC] == NULL) {
-            return ok;
-        }
-        postgres_writer_add_to_arrays(writer, line, false);
-        return chunk_send(chunk, STATEMENT_SPARED, planned, err);
+        return chunk_send(chunk, STATEMENT_TRUNCATE, planned, err);
     }
     rows_others(line, &text);
     others = (struct bytes){.at = text.at, .size = (int64_t)text.size};

@@ -44,7 +44,6 @@ enum statement {
     STATEMENT_FREE_KEY, /* before it, for ROWS_MOVE_REPLACES: deletes the row with the new key */
     STATEMENT_TRUNCATE,
     STATEMENT_ERASES, /* fails if a FLAG_MAYBE_TOAST would erase a value of TOAST size */
-    STATEMENT_SPARED, /* after it: a plus sign and another topic that still has rows */
     /* The numbers of some of the rows, from 1 on: see postgres_partitions.c. */
     STATEMENT_NOT_IN_PLACE,
     STATEMENT_ELSEWHERE,
@@ -201,7 +200,7 @@ MUST_CHECK bool postgres_partitions_choose_upserts(struct postgres_writer *write
 char postgres_resets_flag_of_sql(const struct postgres_writer *writer, const struct column_map *map,
                                  struct bytes *value);
 
-/* Logs the warning for the answer of a write, or of STATEMENT_SPARED. */
+/* Logs the warning for the answer of a write. */
 void postgres_resets_warn(const struct postgres *postgres, const struct postgres_rows *table);
 
 /* After rounds_plan. True: the row is an update, so the table should have its key. If the row
@@ -211,7 +210,7 @@ bool postgres_resets_expects_row(const struct postgres_writer *writer,
 
 /* ---- postgres_statement.c ---- */
 
-/* The caller frees each text. Only those from STATEMENT_SPARED on return rows. But a write or a
+/* The caller frees each text. Only those from STATEMENT_NOT_IN_PLACE on return rows. But a write or a
  * merge returns one NULL if it has added a row with FLAG_UPDATE. For a new row with
  * FLAG_PLACEHOLDER, a merge returns that flag's position, negated. */
 char *statement_text(const struct postgres_writer *writer, enum statement statement);

@@ -180,7 +180,7 @@ run_it() {
         run_it --try -X output.table=t
         [[ $complaints == *"doesn't fit the table ($2): change the table"* ]] || { echo "$complaints"; return 1; }
     }
-    says '{"key":"{\"user\":1}","payload":{"name":"Ann"}}' 'key: no integer; the key is {"user":1}'
+    says '{"key":"{\"user\":1}","payload":{"name":"Ann"}}' 'key: no integer'
     says '{"payload":{"op":"t","ts_ms":5}}' 'key: missing; the record has op, ts_ms'
     says '{"key":"1","payload":{"Name":"Ann"}}' 'name: missing; the record has Name'
 }
@@ -198,9 +198,11 @@ run_it() {
     says 'name TEXT, city TEXT' '{"data":{"name":"Ann"}}' 77
     [[ $complaints == *"set: output.table.exclude = t.data" ]]
     says 'name TEXT, city TEXT' '{"data":null}' 0
-    [ "$(grep -c 'no record has fields of these names: name, city. The records have: data' <<<"$complaints")" -eq 1 ]
+    says 'name TEXT, city TEXT' '{"before":null,"after":{"name":"Ann"},"op":"c"}' 0
+    [ "$(grep -c 'stay empty, as the events have no such fields: city. If' <<<"$complaints")" -eq 1 ]
     says 'name TEXT, city TEXT' '{"name":"Ann"}' 0
     says 'name TEXT' '{"before":null,"after":{"name":"Ann"},"op":"c"}' 0
+    [[ $complaints != *"stay empty"* ]]
     says 'n INT' '{"n":null}' 0
 }
 

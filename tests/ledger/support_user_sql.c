@@ -144,7 +144,7 @@ static bool run_batch(struct ledger *ledger, struct pipeline *pipeline, struct b
     warnings_committed();
     tell_run(run, answer);
     for (size_t i = 0; targets != NULL && i < targets->count; i++) {
-        target_warnings_end(targets->items[i], run->batch, run->records);
+        target_end_run(targets->items[i]);
     }
     return true;
 }

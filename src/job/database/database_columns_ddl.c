@@ -165,7 +165,6 @@ static bool columns_create_for(const struct database_columns *columns, struct ta
          postgres_run(columns->postgres, mem_text("COMMIT"), err);
     if (ok) {
         log_notice("%s: %s", setting, statement);
-        target_warn_of_new_columns(target, &DIALECT_POSTGRES);
     } else if (err->kind == ERR_DECISION || err->kind == ERR_CONTENT) {
         const struct err why = *err;
 

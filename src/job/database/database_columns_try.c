@@ -77,7 +77,6 @@ bool database_columns_assume_created(struct pipeline *pipeline, struct err *err)
         }
         text = target_statement(targets, target);
         log_notice("the job would run: %s", text);
-        target_warn_of_new_columns(target, &DIALECT_POSTGRES);
         free(text);
         text = ddl_assume_done(&target->ddl, target->def,
                                target->def != NULL ? target->def->name : target->sql_name);

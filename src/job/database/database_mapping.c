@@ -192,7 +192,7 @@ static bool database_ask_upsert(struct database *database, struct target *target
 
 static bool database_note_upsert(struct database *database, struct target *target, struct err *err)
 {
-    const bool has_upsert = target->warnings.has_batch;
+    const bool has_upsert = target->has_batch;
     struct strlist *noted = has_upsert ? &database->with_upsert : &database->without_upsert;
 
     if (strlist_has(noted, target->name)) {
@@ -218,7 +218,7 @@ bool database_note_upserts(struct database *database, const struct shared_offset
     for (size_t i = 0; ok && targets != NULL && i < ranges->count; i++) {
         struct target *target = targets_find(targets, ranges->items[i].topic);
 
-        if (!target->warnings.has_batch) {
+        if (!target->has_batch) {
             ok = database_note_upsert(database, target, err);
         } else if (!strlist_has(&database->with_upsert, target->name) &&
                    !strlist_has(&first, target->name)) {

@@ -1,11 +1,9 @@
 /* A start with other settings than the last one. */
 #include "job/guards/reconfigure.h"
 
-#include "base/advice.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/strlist.h"
-#include "config/config_format.h"
 #include "config/config_table.h"
 #include "job/core/delivery_producer.h"
 #include "job/core/job_internal.h"
@@ -84,38 +82,6 @@ static bool reconfigure_note_tables(struct runtime *runtime, const char *name, s
     return ok;
 }
 
-/* No row is made again, so those of the earlier format stay as they are. */
-static bool reconfigure_tell_of_format(struct runtime *runtime, const char *name, struct err *err)
-{
-    const struct config *config = runtime->config;
-    const char *plain = config_row_default(config_row(name));
-    char *now = config_row_shown(config, config_row(name));
-    char *last = NULL;
-    struct ledger_inputs inputs = {0};
-    bool ok = ledger_last_setting(runtime->ledger, name, &last, err);
-
-    /* Another file of a schema reads the same topic, and stored_mapping.c tells of `string`. */
-    if (ok && config->output_table != NULL && last != NULL && strcmp(last, plain) == 0 &&
-        strcmp(now, plain) != 0 && strcmp(now, FORMAT_STRING) != 0) {
-        ok = ledger_inputs_load(runtime->ledger, &inputs, err);
-        if (ok && reconfigure_moves_input(&inputs, NULL, config)) {
-            log_notice(
-                "%s is new, but the rows that are written stay undecoded. To decode their records, "
-                "fill a new table with another job.name. Or read the topics again, which %s. See "
-                "first: %s",
-                name,
-                config->database != NULL
-                    ? "duplicates the rows of a table without a key"
-                    : "empties the table, and loses the rows whose records Kafka no longer has",
-                advice_command("restart-from-beginning").text);
-        }
-    }
-    ledger_inputs_deinit(&inputs);
-    free(last);
-    free(now);
-    return ok;
-}
-
 bool reconfigure_note_settings(struct job *job, bool ready, struct err *err)
 {
     struct runtime *runtime = &job->runtime;
@@ -155,10 +121,6 @@ bool reconfigure_note_settings(struct job *job, bool ready, struct err *err)
     ok =
         reconfigure_note_tables(runtime, "output.database", err) &&
         reconfigure_note_tables(runtime, "output.table", err) &&
-        reconfigure_tell_of_format(runtime, "key.format", err) &&
-        reconfigure_tell_of_format(runtime, "value.format", err) &&
-        runtime_commit_warnings(runtime, 0, err) && /* the next start sees no change */
-
         ledger_note_settings(runtime->ledger, settings, count, clock_wall_ms(&runtime->clock), err);
     for (size_t i = 0; i < count; i++) {
         free(settings[i].value);

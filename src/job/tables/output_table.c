@@ -225,7 +225,7 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
         alter_warn(&target->alter, target->def, true);
         return table_run_set_aside(table_run, record, row->fault, err);
     }
-    target_warnings_row(target, settings, change, row, record);
+    target_warnings_row(target, settings, change, row);
     event_types_observe(&topic->types, target->def, change, row);
     if (!is_usual && target->run_records == 1 && !target_may_be_envelope(change->row.json)) {
         row_keep_usual(row, target->def, change);

@@ -77,11 +77,6 @@ MUST_CHECK bool output_table_preview(struct output_table *table, struct batch_ru
                                                   const struct row *row),
                                      void *arg, struct err *err);
 
-/* Details for a message about a record that doesn't fit its table, to follow the reason: "; it is
- * 7.5". The caller frees the text. */
-char *output_table_explain(struct output_table *table, struct batch_run *run,
-                           const struct batch_aside *aside);
-
 /* ---- output_table_mapping.c ---- */
 
 /* As stored_mapping_check_moves, also for the inputs that only the ledger knows so far. */
@@ -92,7 +87,7 @@ MUST_CHECK bool output_table_check_moves(struct output_table *table, const char 
 MUST_CHECK bool output_table_find_form(struct output_table *table, const char *name,
                                        unsigned *form_out, struct err *err);
 
-/* [txn] After a run, before target_warnings_end: notes which tables still wait for a first row.
+/* [txn] After a run, before target_end_run: notes which tables still wait for a first row.
  * ERR_SETTINGS: the batch has records for a table that had rows, and is gone. */
 MUST_CHECK bool output_table_note_upserts(struct output_table *table, const struct batch_run *run,
                                           struct err *err);

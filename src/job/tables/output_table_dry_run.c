@@ -1,14 +1,11 @@
 /* Makes rows only to look at them, and writes nothing. A retry learns this way which rows later
- * events have changed. A message learns which value of a record doesn't fit its table.
- * --check=rows learns what the job would write. */
+ * events have changed. --check=rows learns what the job would write. */
 #include "job/tables/output_table_internal.h"
 
 #include "table/change/change_order.h"
 #include "table/row/later_events.h"
 
 #include <stdio.h>
-
-enum { VALUE_SHOWN = 200 }; /* bytes of it in a message */
 
 bool output_table_note_later(struct output_table *table, struct batch_run *run, struct err *err)
 {
@@ -74,49 +71,4 @@ bool output_table_preview(struct output_table *table, struct batch_run *run,
     free(order);
     table_run_deinit(&table_run);
     return ok;
-}
-
-/* ---- for messages ---- */
-
-static char *table_run_explain(struct table_run *table_run, struct change *change, size_t record,
-                               const char *reason)
-{
-    struct bytes key = change->record->key;
-    char *shown;
-    char *cause;
-
-    if (strncmp(reason, "key: ", strlen("key: ")) == 0 && key.size >= 0) {
-        shown =
-            change->key.json != NULL ? change_json_write(change->key.json, NULL) : mem_text(key.at);
-        cause = mem_print("; the key is %.*s", err_fit(shown, VALUE_SHOWN), shown);
-    } else if (strstr(reason, ": missing") != NULL && !change_part_is_null(&change->row)) {
-        shown = target_field_names(change);
-        cause = mem_print("; the record has %s", shown[0] == '\0' ? "no fields" : shown);
-    } else if (table_run_target(table_run, record)->def != NULL &&
-               !table_run_make_row(table_run, change, record, false) &&
-               table_run->row.culprit != NULL) {
-        shown = change_json_write(table_run->row.culprit, NULL);
-        cause = mem_print("; it is %.*s", err_fit(shown, VALUE_SHOWN), shown);
-    } else {
-        return mem_text("");
-    }
-    free(shown);
-    return cause;
-}
-
-char *output_table_explain(struct output_table *table, struct batch_run *run,
-                           const struct batch_aside *aside)
-{
-    struct table_run table_run;
-    struct change change;
-    struct err unused; /* output_table_run has passed the same checks */
-    char *cause = NULL;
-
-    if (table_run_init(&table_run, table, run, &unused)) {
-        table_run_read(&table_run, &change, aside->record);
-        cause = table_run_explain(&table_run, &change, aside->record, aside->reason);
-        change_deinit(&change);
-    }
-    table_run_deinit(&table_run);
-    return cause != NULL ? cause : mem_text("");
 }

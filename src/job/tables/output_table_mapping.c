@@ -112,7 +112,7 @@ bool output_table_note_upserts(struct output_table *table, const struct batch_ru
             continue;
         }
         ok = ledger_state_find(table->ledger, STATE_UPSERTS, target->name, &state, err);
-        if (ok && target->warnings.last_record > 0) {
+        if (ok && target->has_run_fields) {
             target->has_upsert = state == NULL || strcmp(state, "none") != 0;
             ok = target->has_upsert || ledger_state_stage(table->ledger, STATE_UPSERTS,
                                                           target->name, "some", run->time_ms, err);

@@ -291,7 +291,6 @@ static bool catalog_add_columns(struct sqlite_tables *tables, const struct targe
 
     if (ok) {
         log_notice("output.create.columns: %s", statement);
-        target_warn_of_new_columns(target, &DIALECT_SQLITE);
         ok = ledger_event(sql->ledger, EVENT_OPERATOR, 0, wall_ms, err, "output.create.columns: %s",
                           statement);
     }
@@ -396,7 +395,6 @@ static bool catalog_add_table(struct sqlite_tables *tables, struct target *targe
 
     if (ok && targets->config->table.create_tables) {
         log_notice("output.create.tables: %s", statement);
-        target_warn_of_new_columns(target, &DIALECT_SQLITE);
     }
     free(statement);
     free(name);
@@ -416,40 +414,5 @@ bool sqlite_table_run_ddl(struct sqlite_tables *tables, struct target *target, i
         ok = !alter_should_run(&target->alter, &target->alter.items[i]) ||
              catalog_alter(tables, target, &target->alter.items[i], wall_ms, err);
     }
-    return ok;
-}
-
-bool sqlite_table_warn_of_spared(const struct sqlite_tables *tables, struct table_def *def,
-                                 const struct row *row, struct err *err)
-{
-    const struct column *topic = def->parts[FROM_TOPIC];
-    const struct column *deleted = def->parts[FROM_DELETED];
-    struct buffer text = {0};
-    sqlite3_stmt *query = NULL;
-    struct bytes own;
-    int code;
-    bool ok;
-
-    if (topic == NULL) {
-        return true;
-    }
-    own = row->cells[topic - def->columns].text;
-    strbuf_add(&text, "SELECT %s FROM %s WHERE CAST(%s AS TEXT) <> ?", topic->sql_name, def->name,
-               topic->sql_name);
-    if (deleted != NULL) {
-        strbuf_add(&text, " AND %s IS NOT %s", deleted->sql_name, deleted_literal(deleted));
-    }
-    code = sqlite3_prepare_v2(tables->sql->ledger->db, text.at, -1, &query, NULL);
-    if (code == SQLITE_OK) {
-        sqlite3_bind_text(query, 1, own.at, (int)own.size, SQLITE_STATIC);
-        code = sqlite3_step(query);
-    }
-    if (code == SQLITE_ROW) {
-        row_warn_of_spared(def, ledger_text(query, 0));
-    }
-    ok = code == SQLITE_ROW || code == SQLITE_DONE ||
-         user_sql_error(tables->sql, ERR_CONTENT, (struct sql_piece){0}, err);
-    sqlite3_finalize(query);
-    buffer_deinit(&text);
     return ok;
 }

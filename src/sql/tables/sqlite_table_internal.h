@@ -4,7 +4,6 @@
 
 #include "sql/tables/sqlite_table.h"
 #include "sql/user_sql_internal.h"
-#include "table/def/soft_delete.h"
 
 enum table_statement {
     TABLE_WRITE, /* an upsert, or without a key an insert */
@@ -52,16 +51,5 @@ void sqlite_sort_deinit(struct sqlite_sort *sort);
 MUST_CHECK bool sqlite_table_write(struct sqlite_tables *tables, const struct target *target,
                                    struct input_record *input, struct row *row,
                                    bool is_one_partition, struct err *err);
-
-/* What the column kafka_deleted has in a deleted row, as SQL. */
-static inline const char *deleted_literal(const struct column *deleted)
-{
-    return soft_delete_is_text(deleted) ? "'true'" : "1";
-}
-
-/* After the truncate `row`: warns if the table still has rows of another topic. */
-MUST_CHECK bool sqlite_table_warn_of_spared(const struct sqlite_tables *tables,
-                                            struct table_def *def, const struct row *row,
-                                            struct err *err);
 
 #endif

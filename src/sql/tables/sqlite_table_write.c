@@ -64,6 +64,12 @@ static struct sqlite_writer writer_begin(struct sqlite_tables *tables, const str
 
 /* ---- the statements ---- */
 
+/* What the column kafka_deleted has in a deleted row, as SQL. */
+static const char *deleted_literal(const struct column *deleted)
+{
+    return soft_delete_is_text(deleted) ? "'true'" : "1";
+}
+
 /* The lists that the statements are built from. Each column adds to those that concern it. */
 struct lists {
     struct buffer names, values, keys, same_key, new_key, has_new_key;
@@ -582,8 +588,7 @@ bool sqlite_table_write(struct sqlite_tables *tables, const struct target *targe
                 writer_find_row(&writer, row, &(bool){false}, err)) &&
                (row->fault[0] != '\0' || writer_delete(&writer, row, row->cells, err));
     case ROW_TRUNCATE:
-        return writer_run(&writer, TABLE_TRUNCATE, row->cells, NULL, err) &&
-               sqlite_table_warn_of_spared(tables, target->def, row, err);
+        return writer_run(&writer, TABLE_TRUNCATE, row->cells, NULL, err);
     case ROW_MOVE:
         return (writer.settings->deletes != TABLE_DELETES_IGNORE ||
                 writer_run(&writer, TABLE_FREE_KEY, row->cells, row->others, err)) &&

@@ -374,7 +374,6 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
     row_reserve(row, def->count + 1);
     row->is_table_fault = false;
     row->fault[0] = '\0';
-    row->culprit = NULL;
     row->may_have_new_key = row->lacks_values = row->delete_follows = row->has_misfit = false;
     row->is_insert = change->event != NULL && change->op == CHANGE_WRITE && !source->is_retry;
     for (size_t i = 0; i < def->count; i++) {

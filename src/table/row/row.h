@@ -74,11 +74,8 @@ struct row {
     struct yyjson_val **extras;
     size_t extra_count;
 
-    /* Why the record was refused ("" = it wasn't), and the value at fault (NULL = no single
-     * one). */
-    char fault[ROW_FAULT_SIZE];
-    struct yyjson_val *culprit;
-    bool is_table_fault; /* see row_refuse_table */
+    char fault[ROW_FAULT_SIZE]; /* why the record was refused; "" = it wasn't */
+    bool is_table_fault;        /* see row_refuse_table */
 
     struct field *fields; /* of a write: the field of each column */
 
@@ -125,9 +122,6 @@ void row_refuse_erasing(struct row *row, const char *column);
 
 /* Warns, once for the table, that a row which `may_have_new_key` has found no old row. */
 void row_warn_of_no_row(struct table_def *def);
-
-/* Warns, once for the table, that a truncate has left rows of that other topic. */
-void row_warn_of_spared(struct table_def *def, const char *topic);
 
 /* The source's field that fills the column; NULL = no event has told. `source` may be NULL. */
 const struct source_field *row_source_field(const struct source_table *source,

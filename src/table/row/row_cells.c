@@ -394,7 +394,6 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
                                 fault);
     }
     if (fault != NULL) {
-        builder->row->culprit = field.json;
         return row_builder_refuse(builder, column->name, fault);
     }
     if (cell_has_value(cell)) {
@@ -497,7 +496,6 @@ bool row_builder_fill_before(struct row_builder *builder, struct cell *cells)
             fault = cell_fill(&cells[i], &builder->rules, column, false, field);
         }
         if (fault != NULL) {
-            builder->row->culprit = field.json;
             return row_builder_refuse(builder, column->name, fault);
         }
         cells[i].kind = cells[i].kind == CELL_UNAVAILABLE ? CELL_KEPT : cells[i].kind;

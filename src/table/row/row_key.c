@@ -543,7 +543,6 @@ static bool fill_key_column(struct row_builder *builder, struct cell *cell, stru
         return refuse_missing(builder, key, column);
     }
     if (fault != NULL) {
-        builder->row->culprit = field.json;
         return row_builder_refuse(builder, is_only ? "key" : column->name, fault);
     }
     /* In a column of SQLite without a type, 7 and {"id":7} must be the same key. */

@@ -10,7 +10,6 @@
 
 #include "base/advice.h"
 #include "base/log.h"
-#include "base/text.h"
 
 #include <yyjson.h>
 
@@ -235,16 +234,6 @@ bool row_builder_may_hide_key_change(const struct row_builder *builder)
     }
     return (type == NULL || required >= 2) && yyjson_obj_size(change->key.json) > 0 &&
            change_is_from_postgres(change);
-}
-
-void row_warn_of_spared(struct table_def *def, const char *topic)
-{
-    char shown[TEXT_SHOWN_SIZE];
-
-    log_notice("%s: a truncate has left the rows of other topics, such as '%s'. If that is "
-               "an earlier topic of the same source table, delete the rows that have it in "
-               "kafka_topic. See oncesink-events(7), Several sources in one table",
-               def->name, text_shown(topic, shown));
 }
 
 void row_warn_of_no_row(struct table_def *def)

@@ -46,7 +46,7 @@ bool near_miss_find(const struct targets *targets, struct target *target, const 
 {
     const bool replaces = row->key != NULL && targets->config->table.upsert == TABLE_UPSERT_REPLACE;
 
-    if (!targets->hides_moves && (!replaces || target->warnings.has_batch)) {
+    if (!targets->hides_moves && (!replaces || target->has_batch)) {
         return false;
     }
     for (size_t i = 0; i < row->extra_count; i++) {

@@ -97,7 +97,6 @@ static struct target *targets_add(struct targets *targets, const char *topic)
     struct target *target = mem_zero(sizeof(*target));
 
     target_name(target, targets, topic);
-    target->is_taken_over = targets->config->start_takeover;
     for (size_t i = 0; i < targets->count; i++) {
         const char *name = targets->items[i]->name;
 
@@ -264,8 +263,7 @@ bool target_define(struct targets *targets, struct target *target, struct table_
     for (size_t i = 0; i < target->topics.count; i++) {
         field_map_bind(targets_find_topic(targets, target->topics.items[i])->map, def);
     }
-    target->warnings.is_empty_told = false; /* a new column may stay empty, too */
-    target->warnings.records = 0;
+    target->is_empty_judged = false; /* a new column may stay empty, too */
     targets->needs_ranks = true;
     return true;
 }
@@ -273,12 +271,12 @@ bool target_define(struct targets *targets, struct target *target, struct table_
 static bool target_check_sharing(const struct targets *targets, struct target *target,
                                  struct err *err)
 {
-    if (target->topics.count < 2 || target->warnings.is_sharing_told ||
+    if (target->topics.count < 2 || target->is_sharing_told ||
         strchr(targets->config->output_table, '{') == NULL) {
         return true;
     }
     if (targets->config->table.match != NULL) { /* a router often joins shards */
-        target->warnings.is_sharing_told = true;
+        target->is_sharing_told = true;
         log_notice("output.table.match joins the topics '%s' and '%s' in the same table, %s. If it "
                    "has a key, their records with equal keys replace each other",
                    target->topics.items[0], target->topics.items[1], target->name);
@@ -410,7 +408,13 @@ void target_begin_run(struct target *target)
     target->run_records = 0;
     unplaced_fields_deinit(&target->unplaced);
     ddl_deinit(&target->ddl);
-    target->warnings.last_record = 0;
+    target->has_run_fields = false;
+}
+
+void target_end_run(struct target *target)
+{
+    target->has_batch |= target->has_run_fields;
+    target_begin_run(target);
 }
 
 bool target_check_created(struct target *target, struct err *err)
@@ -434,33 +438,6 @@ bool target_check_created(struct target *target, struct err *err)
         }
     }
     return true;
-}
-
-/* The job can't tell whose sink it has replaced. */
-static void target_warn_of_times(const struct target *target)
-{
-    struct buffer names = {0};
-
-    for (size_t i = 0; i < target->ddl.count; i++) {
-        const struct ddl_column *column = &target->ddl.columns[i];
-
-        if (column->kind >= FIELD_DATE && column->kind <= FIELD_ZONED_TIME && !column->is_part) {
-            strbuf_list(&names, ", ", "%s", column->name);
-        }
-    }
-    if (names.size > 0) {
-        log_notice("%s has new time columns: %s. Confluent's JDBC sink can't write Debezium's "
-                   "times into them. Before you hand back to that sink, give them its types",
-                   target->name, names.at);
-    }
-    buffer_deinit(&names);
-}
-
-void target_warn_of_new_columns(const struct target *target, const struct dialect *dialect)
-{
-    if (!dialect->is_ledger && target->is_taken_over) {
-        target_warn_of_times(target);
-    }
 }
 
 struct change_schemas *target_schemas(struct target *target)

@@ -24,22 +24,12 @@ struct unplaced_fields {
     bool has_twin;       /* one differs only in case from a field that has a column */
 };
 
-/* State for what the log says about a table. */
-struct target_warnings {
-    int64_t records; /* with fields, so far */
-    bool has_batch;  /* a batch with fields has ended since the start */
-    bool is_sharing_told, is_headers_told;
-    bool is_empty_told; /* of columns without a field, under this definition */
-    size_t last_record; /* index of this run's last record with fields, plus 1; 0 = none */
-};
-
 struct target {
     size_t index;          /* among the targets */
     char *name;            /* see target_name_in_database; unquoted in the ledger */
     char *sql_name;        /* in quotes, since it may be an SQL keyword */
     char *schema;          /* in quotes; NULL = none is named */
     struct strlist topics; /* that fill it */
-    bool is_taken_over;    /* from another sink: input.start.takeover */
     bool is_compacted;     /* the brokers say so of these topics; asked before any DDL */
     bool has_upsert; /* the ledger says that the job has written a row; false = not asked yet */
 
@@ -55,7 +45,10 @@ struct target {
     size_t run_records; /* that this run has read for it so far */
     struct change_schemas schemas;
     struct unplaced_fields unplaced;
-    struct target_warnings warnings;
+    bool has_run_fields; /* this run has written a record with fields */
+    bool has_batch;      /* such a run has ended since the start */
+    bool is_sharing_told, is_headers_told;
+    bool is_empty_judged; /* which columns get no field, under this definition */
     struct {
         char *field; /* NULL = this run has found none (near_miss.h) */
         size_t column;
@@ -125,14 +118,12 @@ static inline bool target_needs_creating(const struct target *target)
 /* Forgets what the last run has found. */
 void target_begin_run(struct target *target);
 
+/* After a run that has succeeded. */
+void target_end_run(struct target *target);
+
 /* Call it after the DDL has run and the target was defined again. ERR_DECISION: the table or a
  * column is still missing. */
 MUST_CHECK bool target_check_created(struct target *target, struct err *err);
-
-/* After the DDL has run: warns if column types were guessed, because Debezium's records had no
- * schema with their logical types. Also warns of decimals
- * that compare as text, and of time columns after a takeover. */
-void target_warn_of_new_columns(const struct target *target, const struct dialect *dialect);
 
 /* The schema cache to pass to change_read; NULL for a table with FORM_KEEPS_ENVELOPE. */
 struct change_schemas *target_schemas(struct target *target);
@@ -172,19 +163,12 @@ void unplaced_fields_deinit(struct unplaced_fields *fields);
 
 /* ---- target_warnings.c ---- */
 
-/* Notes that the record at `index` has become `row`. */
+/* Notes that the change has become `row`. */
 void target_warnings_row(struct target *target, const struct table_settings *settings,
-                         const struct change *change, const struct row *row, size_t index);
+                         const struct change *change, const struct row *row);
 
-/* After a run that has succeeded: tells of columns that stay empty. */
-void target_warnings_end(struct target *target, const struct batch *batch,
-                         const struct records *records);
-
-/* After such a run, too, since the advice depends on the source that the events have told. */
+/* After a run that has succeeded, since the advice depends on the source that the events have told. */
 void targets_warn_of_cascades(struct targets *targets);
-
-/* The names of the row's fields, for a message; the caller frees them. */
-char *target_field_names(const struct change *change);
 
 /* ---- target_entries.c ---- */
 

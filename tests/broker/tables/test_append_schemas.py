@@ -448,14 +448,11 @@ def test_unset_fields_of_protobuf_are_no_empty_columns(line, rules):
 
 
 @only_sqlite
-def test_a_later_format_advises_a_new_table(line):
+def test_a_later_format_leaves_the_written_rows(line):
     framed, = line.confluent.encode(avro(DEPOSITED), [CENTS])
     line.send((framed, framed))
     line.run("--append", "-Xvalue.format=plain")
-    for setting, words in ("value.format", []), ("key.format", ["-Xkey.format=registry"]):
-        warning, = line.append(*words)
-        assert re.match(f"{setting} .* new table with another job.name.* loses .* restart-from-beginning", warning) and "--yes" not in warning
-    assert line.append(*words) == []
+    assert line.append("-Xkey.format=registry") == []
     assert line.rows("kafka_key, kafka_raw") == [{"kafka_key": framed, "kafka_raw": framed}]
 
 

@@ -125,16 +125,6 @@ def test_a_truncate_leaves_the_rows_of_another_topic(new_job):
     job.service.settings["input.topics"] = f"{job.name}-south"
     run(job, PLAIN.event(1, 2), truncate(), PLAIN.event(3, 3), topic="south")
     assert job.ask("SELECT v FROM t ORDER BY 1") == [(1,), (3,)]
-    assert f"has left the rows of other topics, such as '{job.name}-north'" in job.service.log()
-
-
-@in_both
-def test_a_truncate_that_leaves_only_deleted_rows_gives_no_warning(new_job):
-    job = new_job(("north", "south"), "kafka_topic text, id int PRIMARY KEY, v int, kafka_deleted boolean")
-    run(job, PLAIN.event(1, 1), PLAIN.event(1, 1, op="d"), topic="north")
-    job.service.settings["input.topics"] = f"{job.name}-south"
-    run(job, PLAIN.event(2, 2), truncate(), topic="south")
-    assert "has left the rows" not in job.service.log()
 
 
 @pytest.mark.parametrize("where", ["alone", "shared"])

@@ -41,7 +41,7 @@ def test_what_doesnt_fit_the_table_is_a_bad_record(new_case):
                     **{"output.table": "t", "output.create.topics": "true"})
     case.feed(("1", {"n": 1}), ("2", {"n": "x"}))
     case.until_end(code=77)
-    assert f"'{case.name}-in'[0] offset 1 doesn't fit the table (n: no integer; it is \"x\")" in case.service.log()
+    assert f"'{case.name}-in'[0] offset 1 doesn't fit the table (n: no integer)" in case.service.log()
     assert case.rows("SELECT * FROM t") == []
     case.feed(("3", {"n": 0}), ("4", {"n": 4}))
     case.service.settings["on.bad.record"] = "set-aside"
