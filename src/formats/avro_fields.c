@@ -87,6 +87,7 @@ static void avro_describe(struct field_build *build, struct field_type *type,
         }
         for (const struct avro_part *part = from->parts; part < from->parts + from->count; part++) {
             const struct field_source member = {.describe = avro_describe, .part = part->type};
+            struct field_type *added;
             char *name = NULL;
 
             if (from->kind == AVRO_RECORD) {
@@ -95,7 +96,11 @@ static void avro_describe(struct field_build *build, struct field_type *type,
 
                 name = mem_print("%.*s", (int)size, at);
             }
-            field_build_add(build, name, member)->has_default = part->has_default;
+            added = field_build_add(build, name, member);
+            added->has_default = part->has_default;
+            if (part->has_default && part->preset->plain != NULL) {
+                added->default_value = field_default_copy(yyjson_doc_get_root(part->preset->plain));
+            }
             free(name);
         }
     }

@@ -263,6 +263,15 @@ static const struct avro_type *build_list(struct build *build, enum avro_kind ki
     return type->parts[0].type == NULL ? NULL : type;
 }
 
+/* A union's default is of its first branch. Bytes and times are spelled otherwise in a record. */
+static bool default_is_plain(const struct avro_type *type)
+{
+    const struct avro_type *first =
+        type->kind == AVRO_UNION && type->count > 0 ? type->parts[0].type : type;
+
+    return first->kind <= AVRO_DOUBLE || first->kind == AVRO_STRING || first->kind == AVRO_ENUM;
+}
+
 static bool build_field(struct build *build, struct avro_part *part, yyjson_val *field,
                         const char *space)
 {
@@ -290,6 +299,9 @@ static bool build_field(struct build *build, struct avro_part *part, yyjson_val 
         part->preset = mem_zero(sizeof(*part->preset));
         part->preset->value = preset;
         part->has_default = !yyjson_is_null(preset);
+        if (part->has_default && default_is_plain(part->type)) {
+            part->preset->plain = field_default_copy(preset);
+        }
     }
     return true;
 }
@@ -536,6 +548,7 @@ void avro_free(struct avro *avro)
         for (uint32_t i = 0; i < type->count; i++) {
             if (type->parts[i].preset != NULL) {
                 buffer_deinit(&type->parts[i].preset->datum);
+                yyjson_doc_free(type->parts[i].preset->plain);
             }
             free(type->parts[i].preset);
             free(type->parts[i].json);

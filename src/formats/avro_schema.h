@@ -43,6 +43,7 @@ enum {
 struct avro_default {
     yyjson_val *value; /* while the schema is read; NULL = none, or it doesn't fit the type */
     struct buffer datum;
+    yyjson_doc *plain; /* a boolean, a number or a text, as JSON; else NULL */
     bool is_ready;
 };
 

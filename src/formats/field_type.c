@@ -205,6 +205,18 @@ void field_type_set_logical(struct field_type *type, const char *name, yyjson_va
     }
 }
 
+yyjson_doc *field_default_copy(yyjson_val *value)
+{
+    yyjson_mut_doc *between = yyjson_mut_doc_new(NULL);
+    yyjson_doc *copy = yyjson_mut_val_imut_copy(yyjson_val_mut_copy(between, value), NULL);
+
+    if (copy == NULL) {
+        abort(); /* out of memory, as in mem.h */
+    }
+    yyjson_mut_doc_free(between);
+    return copy;
+}
+
 static void field_read_connect(struct field_type *type, yyjson_val *schema, int depth)
 {
     const char *keys = field_text(yyjson_obj_get(schema, "keys"), "type");
@@ -218,15 +230,7 @@ static void field_read_connect(struct field_type *type, yyjson_val *schema, int 
     type->is_required = yyjson_is_false(yyjson_obj_get(schema, "optional"));
     type->shows_masks = true;
     type->has_default = preset != NULL && !yyjson_is_null(preset);
-    if (type->has_default) {
-        yyjson_mut_doc *copy = yyjson_mut_doc_new(NULL);
-
-        type->default_value = yyjson_mut_val_imut_copy(yyjson_val_mut_copy(copy, preset), NULL);
-        if (type->default_value == NULL) {
-            abort(); /* out of memory, as in mem.h */
-        }
-        yyjson_mut_doc_free(copy);
-    }
+    type->default_value = type->has_default ? field_default_copy(preset) : NULL;
     if (type->kind == FIELD_MAP && keys != NULL && field_kind_named(keys) != FIELD_TEXT) {
         struct field_type *pair = field_type_add(type, NULL);
 

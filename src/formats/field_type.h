@@ -85,7 +85,7 @@ struct field_type {
     /* Of a union of Avro, and so FIELD_ANY: for avro_union_fields; else NULL. Borrowed. */
     const struct avro_type *avro_union;
     char *name; /* of a struct's member; else NULL */
-    /* The default of `has_default`, if the schema is JsonConverter's; else NULL. */
+    /* The default of `has_default`, as a record would have it. NULL = unknown, as Avro's bytes. */
     struct yyjson_doc *default_value;
     /* A struct's members. A list has one, its items; a map one, its values. */
     struct field_type *members;
@@ -117,6 +117,9 @@ void field_type_make_decimal(struct field_type *type, const char *scale, const c
 
 /* The kind of one of Connect's base types, such as "int16". FIELD_ANY: it is none, or NULL. */
 enum field_kind field_kind_named(const char *name);
+
+/* A copy of `value`, for `default_value`. */
+struct yyjson_doc *field_default_copy(struct yyjson_val *value);
 
 /* Fills a zero type from the `schema` that Connect's JsonConverter writes. */
 void field_type_read_connect(struct field_type *type, struct yyjson_val *schema);

@@ -4,6 +4,8 @@
 #include "base/mem.h"
 #include "formats/avro.h"
 
+#include <yyjson.h>
+
 /* `referred`: a schema that the other one refers to; NULL = none. */
 static struct field_type type_with(const char *referred, const char *text)
 {
@@ -167,14 +169,19 @@ static void masks_defaults_and_labels_come_through(void **state)
         "{'name':'a','type':['null',{'type':'string','connect.parameters':{'masked':'true'}}],"
         "'default':null},"
         "{'name':'b','type':{'type':'string','connect.name':'io.debezium.data.Enum',"
-        "'connect.parameters':{'allowed':'x,y'}},'default':'x'}]}");
+        "'connect.parameters':{'allowed':'x,y'}},'default':'x'},"
+        "{'name':'c','type':{'type':'bytes','logicalType':'decimal','precision':9},"
+        "'default':'1234'}]}");
 
     (void)state;
     assert_true(type.members[0].is_masked);
     assert_false(type.members[0].has_default);
     assert_false(type.members[1].is_masked);
     assert_true(type.members[1].has_default);
+    assert_string_equal(yyjson_get_str(yyjson_doc_get_root(type.members[1].default_value)), "x");
     assert_string_equal(type.members[1].labels, "x,y");
+    assert_true(type.members[2].has_default);
+    assert_null(type.members[2].default_value); /* it would be read as base64 */
     assert_false(type.shows_masks);
     field_type_deinit(&type);
     type = type_of("{'type':'record','name':'R','connect.name':'R','fields':[]}");
