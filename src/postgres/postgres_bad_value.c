@@ -66,7 +66,7 @@ static const char *writer_zero_advice(const struct postgres_writer *writer, size
  * False: the error is another one. */
 static bool writer_explain_zero(struct postgres_writer *writer, struct bytes line, struct err *err)
 {
-    bool is_in_json = strstr(err->text, "\\u0000") != NULL;
+    bool is_in_json = strstr(err->text, "\\u0000") != NULL || strstr(err->text, "Unicode") != NULL;
     struct bytes zero = is_in_json ? (struct bytes){.at = "\\u0000", .size = 6}
                                    : (struct bytes){.at = "", .size = 1};
 

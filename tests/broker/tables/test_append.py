@@ -52,7 +52,7 @@ class AppendedLine(Line):
             if row["kafka_raw"] is not None:
                 assert self.bytes_of(row["kafka_raw"]) == value
             elif fields := sorted((name, self.field_of(cell)) for name, cell in row.items() if name not in PARTS and cell is not None):
-                text = value.decode(errors="surrogateescape")       # a null field may have any name
+                text = value.decode("utf-8-sig", errors="surrogateescape")       # a null field may have any name
                 assert fields == [(name, field) for name, field in parse(text)[1] if field is not None]
             else:
                 assert value is None
@@ -143,8 +143,8 @@ def test_excluded_fields_stay_out_of_kafka_raw_and_a_retry_gets_them(line):
     line.send((None, b'{"a":"x"}'), (None, b"pin=1"), (None, b'{"a":"\\u0000","pin":1}'))
     line.run("--append", "-Xoutput.table.exclude=pin")
     assert [row["kafka_raw"] for row in line.rows()] == [None]
-    line.call("oncesink-recover", "retry", "--append", "--yes")
-    line.run("--append")
+    line.call("oncesink-recover", "retry", "--append", "--yes", "-Xoutput.table.exclude=")
+    line.run("--append", "-Xoutput.table.exclude=")
     assert line.read_back() == [False, True, True]
 
 
@@ -164,7 +164,7 @@ def test_a_table_gets_the_rules_later_but_does_not_lose_them_by_mistake(line):
 def test_a_key_of_fields_is_refused(line):
     line.send((b'{"id":1}', b'{"id":1}'))
     assert "can't go with" in line.run("--append", "-Xoutput.table.key=key", code=78)
-    line.run()
+    line.run("-Xoutput.table.key=key")
     assert "unique key with the column id" in line.run("--append", code=78)
     line.run()
 

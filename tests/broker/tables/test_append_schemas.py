@@ -41,7 +41,7 @@ class EventLine(Line):
 
     def warnings(self, *words):
         """Runs the job. Leaves out the warning of an address on the command line. Notices of what no column gets count."""
-        return re.findall(r"^\S+ (?:warning: (?!--set output.database)|notice: (?=.*(?:kafka_raw has|records' headers|fits no topic)))(.*)",
+        return re.findall(r"^\S+ (?:warning: (?!--set output.database)|notice: (?=.*(?:kafka_raw has|can't take all|records' headers|fits no topic)))(.*)",
                           self.run(*words), re.M)
 
     def append(self, *words):
@@ -470,15 +470,10 @@ def test_a_match_that_fits_no_topic_is_told(line):
 @pytest.mark.parametrize("schema, prices", [
     (avro(record("Sale", price=MONEY)), [{"$decimal": price} for price in ("9.50", "80.00", "1200.00")]),
     (protobuf(record("Sale", price="uint64")), [9, 80, 1200])], ids=["decimal", "uint64"])
-def test_amounts_compare_as_numbers_or_a_warning_has_the_query(line, schema, prices):
+def test_amounts_compare_as_numbers(line, schema, prices):
     line.write(schema, *({"price": price} for price in prices))
-    warnings = line.append("-Xbatch.max.records=1")
-    if line.database:
-        assert warnings == [] and line.database.rows("SELECT count(*), max(price) FROM t WHERE price > 100") == [(1, 1200)]
-    else:
-        query, = re.findall("as text.*: price.*(SELECT .*)", "\n".join(warnings))
-        assert [list(row.values()) for row in line.ledger(query)] == [[1200]]
-        assert line.append() == []
+    assert line.append("-Xbatch.max.records=1") == []
+    assert line.column("price > 100") == [False, False, True]
 
 
 def test_a_few_odd_values_empty_no_column(line):

@@ -68,7 +68,7 @@ def test_a_child_that_comes_a_batch_before_its_parent_is_refused_and_can_be_retr
 
 
 @pytest.mark.parametrize("columns,settings", [
-    ("kafka_offset bigint", {}), ("kafka_partition int, kafka_offset bigint", {"output.table.upsert": "merge"}),
+    ("kafka_offset bigint, version int", {}), ("kafka_partition int, kafka_offset bigint, version int", {"output.table.upsert": "merge"}),
     ("version int", {"output.table.version": "version"})], ids=["offset", "partition", "version"])
 def test_a_retry_sets_no_newer_row_back(new_case, database, columns, settings):
     database.run(f"CREATE TABLE t (id int PRIMARY KEY, a int CONSTRAINT small CHECK (a < 10), {columns})")

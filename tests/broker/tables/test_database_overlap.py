@@ -125,7 +125,7 @@ def test_that_transaction_gives_way_to_another_on_the_same_connection(new_table,
     case = new_table("id int PRIMARY KEY, note text, late text, session int DEFAULT pg_backend_pid()", **{
         "batch.max.records": 10, "source.database": "postgresql://nobody@127.0.0.1:1/shop"})
     old, new = Table(note=TEXT), Table(note=TEXT, late=TEXT)
-    database.run(SLOW)
+    database.run(SLOW + "ALTER TABLE t ENABLE ALWAYS TRIGGER gate")
     case.feed(*[old.event(n, "tea") if n < 15 else new.event(n, "tea", "x") for n in range(30)])
     case.until_end()
     assert database.rows("SELECT count(*) a, count(late) b, count(DISTINCT session) c FROM t") == [(30, 15, 1)]

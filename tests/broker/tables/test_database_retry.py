@@ -228,7 +228,7 @@ def test_a_delete_that_is_retried_as_a_row_spares_a_newer_version(new_story, dat
     assert "delete: it isn't retried" in story.case.rows("SELECT reason FROM set_aside_records")[0][0]
 
 
-@pytest.mark.parametrize("old, new", [({}, {"exclude": "b"}), ({}, {"deletes": "mark", "deleted.column": "gone"}), ({"rename": "b:c"}, {})],
+@pytest.mark.parametrize("old, new", [({"exclude": ""}, {"exclude": "b"}), ({}, {"deletes": "mark", "deleted.column": "gone"}), ({"rename": "b:c"}, {})],
                          ids=["exclude", "mark", "rename"])
 def test_a_row_without_its_record_is_retried_only_with_its_own_mapping(new_story, database, old, new):
     old, new = ({f"output.table.{name}": value for name, value in each.items()} for each in (old, new))
