@@ -69,6 +69,8 @@ bool ddl_add_op(struct ddl *ddl, const struct table_def *def, const struct diale
 /* Some column's type is known. */
 bool ddl_has_columns(const struct ddl *ddl);
 
+/* ---- ddl_statement.c ---- */
+
 /* CREATE TABLE if `def` is NULL, else ALTER TABLE. `name` is the table's, quoted for SQL. The
  * caller frees the text. */
 char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const char *name,
