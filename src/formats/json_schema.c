@@ -289,13 +289,7 @@ void json_schema_free(struct json_schema *schema)
         yyjson_doc_free(schema->files[i].doc);
         free(schema->files[i].name);
     }
-    for (struct json_pattern *pattern = schema->patterns, *next; pattern != NULL; pattern = next) {
-        next = pattern->next;
-        if (pattern->is_compiled) {
-            regfree(&pattern->regex);
-        }
-        free(pattern);
-    }
+    json_patterns_free(schema->patterns);
     free(schema->files);
     free(schema);
 }

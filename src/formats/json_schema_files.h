@@ -4,7 +4,6 @@
 
 #include "formats/json_schema.h"
 
-#include <regex.h>
 #include <yyjson.h>
 
 struct json_file {
@@ -12,14 +11,6 @@ struct json_file {
     yyjson_doc *doc; /* NULL = it isn't JSON */
     const struct json_file *all;
     size_t count;
-};
-
-/* A keyword `pattern`. It is compiled when the first value needs it. */
-struct json_pattern {
-    yyjson_val *text;
-    bool is_compiled; /* false: POSIX can't express it */
-    regex_t regex;
-    struct json_pattern *next;
 };
 
 struct json_schema {
@@ -33,5 +24,13 @@ yyjson_val *json_follow(const char *reference, const struct json_file **file);
 
 /* The only item that isn't null, of a list of types or of schemas. NULL = several, or none. */
 yyjson_val *json_only_choice(yyjson_val *choices, bool *has_null);
+
+/* ---- json_schema_pattern.c ---- */
+
+/* Holds the string `value` against the keyword `pattern` of this schema. False: the pattern can't
+ * be checked. */
+MUST_CHECK bool json_pattern_match(struct json_schema *schema, yyjson_val *pattern,
+                                   yyjson_val *value, bool *matches_out);
+void json_patterns_free(struct json_pattern *first); /* accepts NULL */
 
 #endif
