@@ -3,7 +3,6 @@
 #include "base/count.h"
 #include "base/mem.h"
 #include "base/strbuf.h"
-#include "base/strbuf.h"
 #include "base/text.h"
 #include "config/config_match.h"
 #include "config/config_table.h"

@@ -210,12 +210,8 @@ static void add_insert_of_all(struct buffer *text, const struct postgres_writer 
 /* RETURNING has no system columns in a partitioned table, and is subject to row security. */
 static bool table_returns_xmax(const struct table_def *def)
 {
-    bool is_partitioned = false;
-
-    for (size_t i = 0; i < def->count; i++) {
-        is_partitioned |= def->columns[i].is_partition_key;
-    }
-    return def->postgres.shows_xmin && def->postgres.takes_copy && !is_partitioned;
+    return def->postgres.shows_xmin && def->postgres.takes_copy &&
+           !table_def_has_partition_key(def);
 }
 
 /* An upsert locks the row that it updates, so only a new row has the xmax 0. If more rows are new

@@ -37,12 +37,8 @@ static bool columns_check_policies(struct postgres *postgres, const struct table
 
 static bool table_def_has_partitions(const struct table_def *def)
 {
-    bool has = def->postgres.bases != NULL && def->root_name == def->name; /* by an expression */
-
-    for (size_t i = 0; !has && i < def->count; i++) {
-        has = def->columns[i].is_partition_key;
-    }
-    return has;
+    return table_def_has_partition_key(def) ||
+           (def->postgres.bases != NULL && def->root_name == def->name); /* by an expression */
 }
 
 /* Debezium's snapshot sends each row twice: to its partition's topic, and to the whole table's. */

@@ -41,12 +41,8 @@ static void alter_add_type(struct alter *alter, const struct table_def *def,
  * all columns find the row. */
 static bool column_may_gain_digits(const struct table_def *def, const struct column *column)
 {
-    for (size_t i = 0; i < def->key_count; i++) {
-        if (table_key_has(&def->keys[i], (size_t)(column - def->columns))) {
-            return false;
-        }
-    }
-    return def->key_count > 0 && !column->is_domain && !def->dialect->is_ledger;
+    return def->key_count > 0 && !table_def_is_in_key(def, column) && !column->is_domain &&
+           !def->dialect->is_ledger;
 }
 
 /* A new column for such a field would be of the column's kind. */
@@ -137,18 +133,6 @@ void alter_check_types(struct alter *alter, struct table_def *def, const struct 
 
 /* ---- values ---- */
 
-static bool text_is_longer(yyjson_val *json, int characters_max)
-{
-    const char *text = yyjson_get_str(json);
-    size_t size = yyjson_get_len(json);
-    size_t characters = 0;
-
-    for (size_t i = 0; size > (size_t)characters_max && i < size; i++) {
-        characters += ((unsigned char)text[i] & 0xc0) != 0x80 ? 1 : 0;
-    }
-    return characters > (size_t)characters_max;
-}
-
 /* The value tells the label. The schema's list can't: a label may have commas. */
 static void alter_check_label(struct alter *alter, const struct column *column, yyjson_val *json)
 {
@@ -193,7 +177,9 @@ static void alter_check_text(struct alter *alter, const struct table_def *def,
     }
     if (column->labels != NULL && field.type != NULL && field.type->labels != NULL) {
         alter_check_label(alter, column, field.json);
-    } else if (column->size > 0 && text_is_longer(field.json, column->size) &&
+    } else if (cell_fit_is_too_long(column,
+                                    (struct bytes){.at = yyjson_get_str(field.json),
+                                                   .size = (int64_t)yyjson_get_len(field.json)}) &&
                column_type_begins(column, "character varying(")) {
         alter_add_type(alter, def, column, FIELD_TEXT, (struct alteration){0});
     }

@@ -2,6 +2,7 @@
 
 #include "config/config_table.h"
 #include "table/def/table_form.h"
+#include "table/value/logical_type.h"
 
 #include <yyjson.h>
 
@@ -47,8 +48,7 @@ static bool append_check_bytes(const struct table_def *def, const struct column 
                                struct err *err)
 {
     if (column == NULL || (column->kind == COLUMN_BYTES && !column->is_list) ||
-        (column->kind == COLUMN_TEXT && def->dialect->is_ledger) ||
-        (column->kind == COLUMN_ANY && (column->is_strict || column->type[0] == '\0'))) {
+        (column->kind == COLUMN_TEXT && def->dialect->is_ledger) || column_keeps_any(column)) {
         return true;
     }
     return err_set(err, ERR_SETTINGS, 0,

@@ -5,7 +5,7 @@
 #include "base/text.h"
 #include "table/def/soft_delete.h"
 #include "table/row/jdbc.h"
-#include "table/value/cell.h"
+#include "table/value/cell_fit.h"
 #include "table/value/logical_type.h"
 
 #include <assert.h>
@@ -514,8 +514,7 @@ static void ddl_add_record_key(struct ddl *ddl, const struct dialect *dialect, s
     const char *name = column_source_name(FROM_KEY);
     struct ddl_column *column = ddl_find(ddl, name, strlen(name), dialect);
 
-    if (text_valid(key.at, (size_t)key.size) != (size_t)key.size ||
-        memchr(key.at, '\0', (size_t)key.size) != NULL) {
+    if (!cell_fit_is_text(key)) {
         (void)ddl_add_part(ddl, NULL, dialect, FROM_KEY);
     } else if (column != NULL && !column->is_part) {
         *column = (struct ddl_column){.name = column->name, .kind = FIELD_TEXT, .is_part = true};

@@ -211,13 +211,11 @@ static char *sqlite_retype(const struct table_def *def, const struct column *col
 {
     const char *table = def->name;
     const char *name = column->sql_name;
-    bool is_plain = !column->is_required && column->default_expr == NULL;
+    bool is_plain =
+        !column->is_required && column->default_expr == NULL && !table_def_is_in_key(def, column);
     char *value;
     char *statement;
 
-    for (size_t i = 0; i < def->key_count; i++) {
-        is_plain &= !table_key_has(&def->keys[i], (size_t)(column - def->columns));
-    }
     if (!def->may_replace_columns || !column->is_strict || !is_plain) {
         return NULL;
     }

@@ -305,6 +305,26 @@ bool table_key_has(const struct table_key *key, size_t column)
     return false;
 }
 
+bool table_def_is_in_key(const struct table_def *def, const struct column *column)
+{
+    for (size_t i = 0; i < def->key_count; i++) {
+        if (table_key_has(&def->keys[i], (size_t)(column - def->columns))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool table_def_has_partition_key(const struct table_def *def)
+{
+    for (size_t i = 0; i < def->count; i++) {
+        if (def->columns[i].is_partition_key) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool ids_have(yyjson_val *list, int64_t wanted)
 {
     yyjson_arr_iter ids = yyjson_arr_iter_with(list);

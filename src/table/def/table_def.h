@@ -231,6 +231,12 @@ void table_def_take_column(struct table_def *def, enum column_source source);
 
 bool table_key_has(const struct table_key *key, size_t column); /* accepts NULL */
 
+/* The column is in the primary key, or in a unique index. */
+bool table_def_is_in_key(const struct table_def *def, const struct column *column);
+
+/* The table is partitioned by some of its columns. */
+bool table_def_has_partition_key(const struct table_def *def);
+
 /* A foreign key of `def` points to `parent`, which is another table. */
 bool table_def_refers_to(const struct table_def *def, const struct table_def *parent);
 

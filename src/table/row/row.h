@@ -123,6 +123,10 @@ void row_refuse_erasing(struct row *row, const char *column);
 /* Warns, once for the table, that a row which `may_have_new_key` has found no old row. */
 void row_warn_of_no_row(struct table_def *def);
 
+/* The name of the part's field for that column; NULL = it is missing. */
+struct yyjson_val *row_part_name(const struct table_def *def, const struct change_part *part,
+                                 const struct column *column);
+
 /* The source's field that fills the column; NULL = no event has told. `source` may be NULL. */
 const struct source_field *row_source_field(const struct source_table *source,
                                             const struct table_def *def,

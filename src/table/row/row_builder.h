@@ -88,10 +88,6 @@ void row_builder_warn_of_stand_in_key(struct row_builder *builder);
 
 /* ---- row_key.c ---- */
 
-/* The name of the part's field for that column; NULL = it is missing. */
-struct yyjson_val *row_part_name(const struct table_def *def, const struct change_part *part,
-                                 const struct column *column);
-
 /* The part's field for that column; its `json` is NULL if it is missing or null. */
 struct field row_part_field(const struct table_def *def, const struct change_part *part,
                             const struct column *column);

@@ -109,7 +109,7 @@ static void target_note_field(const struct targets *targets, struct target *targ
     const struct column *meant = column_meant_for(target->def, field);
     const char *column = field_map_column_name(target->def->map, field);
     const struct column *alike = table_def_column_alike(target->def, column);
-    const bool has_twin = alike != NULL && strcmp(alike->name, column) != 0;
+    const bool has_twin = alike != NULL;
     char *entry = entry_of_field(targets, change, field);
 
     strlist_add(&fields->names, mem_text(field));
@@ -131,34 +131,19 @@ static void target_note_field(const struct targets *targets, struct target *targ
     free(entry);
 }
 
-/* The name of the column's field, in the record's key or row; else the column's own name. */
-static const char *field_of_column(const struct table_def *def, const struct change *change,
-                                   const struct column *column)
-{
-    yyjson_val *const parts[] = {change->key.json, change->row.json};
-
-    for (size_t i = 0; i < 2; i++) {
-        yyjson_obj_iter names = yyjson_obj_iter_with(parts[i]);
-
-        for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
-            if (table_def_field_column(def, change_json_name(name), yyjson_get_len(name), 0) ==
-                column) {
-                return change_json_name(name);
-            }
-        }
-    }
-    return column->name;
-}
-
 /* With output.table.include, a table whose fields were forgotten would get only its key. */
 static bool target_check_included(const struct targets *targets, const struct table_def *def,
                                   const struct change *change, struct row *row)
 {
     for (size_t i = 0; i < def->count; i++) {
         if (def->columns[i].source == FROM_FIELD && !field_map_spares(def, i)) {
-            char *entry =
-                entry_of_field(targets, change, field_of_column(def, change, &def->columns[i]));
+            const struct column *column = &def->columns[i];
+            yyjson_val *name = row_part_name(def, &change->key, column);
+            char *entry;
 
+            name = name != NULL ? name : row_part_name(def, &change->row, column);
+            entry = entry_of_field(targets, change,
+                                   name != NULL ? change_json_name(name) : column->name);
             row_refuse_table(row,
                              "output.table.include names no column of %s, so that table would get "
                              "only its key. Add its fields as TABLE.FIELD. If the key is enough, "

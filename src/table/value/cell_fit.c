@@ -39,14 +39,17 @@ bool cell_fit_is_bracketed(struct bytes text)
                               (text.at[0] == '[' && text.at[text.size - 1] == ']'));
 }
 
-static int64_t text_count_letters(struct bytes text)
+bool cell_fit_is_too_long(const struct column *column, struct bytes text)
 {
     int64_t count = 0;
 
+    if (column->size <= 0 || text.size <= column->size) {
+        return false;
+    }
     for (int64_t i = 0; i < text.size; i++) {
         count += text_letter_size((unsigned char)text.at[i]) > 0 ? 1 : 0;
     }
-    return count;
+    return count > column->size;
 }
 
 /* ---- numbers, as JSON writes them ---- */
@@ -353,7 +356,7 @@ static enum cell_fit fit_postgres(const struct cell *cell, const struct column *
         fits = (!column->is_list || yyjson_is_arr(json)) && json_fits_postgres(json, 0) &&
                (column->kind != COLUMN_INTEGER || list_fits_integers(column, json));
     } else if (column->kind == COLUMN_TEXT) {
-        if (column->size > 0 && text_count_letters(cell->text) > column->size) {
+        if (cell_fit_is_too_long(column, cell->text)) {
             return FIT_NONE;
         }
         return fit_exact_if(yyjson_is_str(json));

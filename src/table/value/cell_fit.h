@@ -28,6 +28,9 @@ bool cell_fit_is_exact_in_sqlite(struct bytes number);
 /* True: the bytes are UTF-8, without U+0000. */
 bool cell_fit_is_text(struct bytes bytes);
 
+/* True: the text has more letters than a column such as varchar(5) takes. */
+bool cell_fit_is_too_long(const struct column *column, struct bytes text);
+
 /* True: a reader of SQLite takes the text for an object or an array. */
 bool cell_fit_is_bracketed(struct bytes text);
 

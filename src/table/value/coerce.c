@@ -92,18 +92,6 @@ bool coerce_lacks_zone(const struct table_def *def, enum column_kind kind, struc
            (!rows_looks_like_number(text) || digits_are_a_day(text.size));
 }
 
-/* A key keeps its clock: stored rows have that. */
-static bool coercion_is_for_key(const struct coercion *coercion)
-{
-    const struct table_def *def = coercion->def;
-    bool is_key = false;
-
-    for (size_t i = 0; i < def->key_count; i++) {
-        is_key |= table_key_has(&def->keys[i], (size_t)(coercion->column - def->columns));
-    }
-    return is_key;
-}
-
 static struct bytes convert_time(const struct coercion *coercion, struct buffer *room)
 {
     const enum column_kind kind = coercion->column->kind;
@@ -127,9 +115,11 @@ static struct bytes convert_time(const struct coercion *coercion, struct buffer 
     if (kind == COLUMN_TIME || kind == COLUMN_INTERVAL) {
         return value;
     }
+    /* A key keeps its clock: stored rows have that. */
     if (logical_type_put_signed_year(value, room) ||
         (kind == COLUMN_TIMESTAMP && logical_type_find_offset(value) != NULL &&
-         !coercion_is_for_key(coercion) && logical_type_put_utc(value, room))) {
+         !table_def_is_in_key(coercion->def, coercion->column) &&
+         logical_type_put_utc(value, room))) {
         return room_bytes(room);
     }
     if (kind == COLUMN_DATE || !rows_looks_like_number(number) ||
