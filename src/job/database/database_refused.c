@@ -254,6 +254,7 @@ static bool refused_check(const struct database_refused *refused,
     const struct active_batch *active = &refused->job->active;
     bool may_go = false;
     char *advice;
+    char *shown;
 
     if (!active->complete && !refused_may_go(refused, row, &may_go, err)) {
         return false;
@@ -262,11 +263,17 @@ static bool refused_check(const struct database_refused *refused,
         return true;
     }
     advice = refused_advice(refused, row);
+    /* An event gets this text, and must have no value. But only its values identify a row of SQL. */
+    shown = refused->job->runtime.config->output_table != NULL && row->origin.topic != NULL
+                ? mem_print("it is from '%s'[%d] offset %" PRId64, row->origin.topic,
+                            (int)row->origin.partition, row->origin.offset)
+                : mem_print("%.*s%s", err_fit(row->value, ROW_SHOWN), row->value,
+                            strlen(row->value) > ROW_SHOWN ? "…" : "");
     err_set(err, ERR_DECISION, 0,
-            "a row of batch %" PRId64 " is refused by %.*s%s: %.*s%s. Change the table%s",
+            "a row of batch %" PRId64 " is refused by %.*s%s: %s. Change the table%s",
             active->plan.number, err_fit(row->reason, REASON_SHOWN), row->reason,
-            strlen(row->reason) > REASON_SHOWN ? "…" : "", err_fit(row->value, ROW_SHOWN),
-            row->value, strlen(row->value) > ROW_SHOWN ? "…" : "", advice);
+            strlen(row->reason) > REASON_SHOWN ? "…" : "", shown, advice);
+    free(shown);
     free(advice);
     return row->origin.topic != NULL && err_about(err, row->origin.topic);
 }
