@@ -6,6 +6,7 @@
 #include "table/def/soft_delete.h"
 #include "table/row/jdbc.h"
 #include "table/value/cell_fit.h"
+#include "table/value/coerce.h"
 #include "table/value/logical_type.h"
 
 #include <assert.h>
@@ -224,6 +225,15 @@ static bool change_hides_types(const struct change *change, const struct change_
             (change->event == NULL || change_connector_name(change).size > 0));
 }
 
+/* No type of Debezium's hides behind a boolean, or behind a string that isn't base64. */
+static bool value_shows_type(const struct ddl_column *column, yyjson_val *json)
+{
+    const struct bytes text = {.at = yyjson_get_str(json), .size = (int64_t)yyjson_get_len(json)};
+
+    return yyjson_is_bool(json) ||
+           (text.at != NULL && (column->kind == FIELD_TEXT || !coerce_is_base64(text)));
+}
+
 static struct ddl_column *ddl_add(struct ddl *ddl, const struct dialect *dialect,
                                   struct field_map *map, const struct change *change,
                                   const struct change_part *part, yyjson_val *name)
@@ -238,7 +248,8 @@ static struct ddl_column *ddl_add(struct ddl *ddl, const struct dialect *dialect
 
         if (given != NULL && (given->kind == FIELD_JSON || !yyjson_is_arr(field.json))) {
             field.type = given;
-        } else if (!ddl->is_appended && ddl->untyped == NULL && change_hides_types(change, part)) {
+        } else if (!ddl->is_appended && ddl->untyped == NULL && change_hides_types(change, part) &&
+                   !(ddl->is_for_columns && value_shows_type(column, field.json))) {
             ddl->untyped = column->name;
         }
         ddl->is_of_mysql |= change_connector(change) != CONNECTOR_OTHER;

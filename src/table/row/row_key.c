@@ -351,9 +351,13 @@ bool row_builder_choose_key(struct row_builder *builder)
     } else if (row->key != NULL) {
         return check_surplus_field(builder);
     } else if (row_builder_is_of_debezium(builder) && !row_builder_is_log(builder)) {
-        /* A generated primary key may number the rows of a history. */
+        /* A generated primary key may number the rows of a history. So does each identity column
+         * that has got no fields. */
         row->key = key_fitting(builder);
-        row->key = row->key == primary ? NULL : row->key;
+        if (row->key == primary || (row->key != NULL && (builder->def->form & FORM_OWN_IDENTITY) &&
+                                    key_is_generated(builder->def, row->key))) {
+            row->key = NULL;
+        }
         builder->finding = row->key != NULL ? FIND_BY_KEY : FIND_NOTHING;
     }
     return true;

@@ -71,6 +71,10 @@ void row_refuse_erasing(struct row *row, const char *column)
 
 /* ---- a key that is wider than the source's ---- */
 
+#define UNKNOWN_PARTITION                                                                          \
+    "the table is partitioned by it, and the event doesn't tell its old value. If no two rows of " \
+    "the source share a record's key, set: "
+
 static bool builder_key_has(const struct row_builder *builder, size_t column)
 {
     const struct table_def *def = builder->def;
@@ -189,6 +193,22 @@ static bool builder_lacks_old_value(const struct row_builder *builder, const str
            !builder_has_old_row(builder);
 }
 
+static bool builder_refuse_old_key(struct row_builder *builder, const struct column *column)
+{
+    if (column->is_partition_key && builder->finding == FIND_BY_KEY &&
+        builder->row->key != field_map_key(builder->def)) {
+        return row_builder_refuse(builder, column->name,
+                                  builder->source->settings->key == TABLE_KEY_AUTO
+                                      ? UNKNOWN_PARTITION "output.table.key = key"
+                                      : UNKNOWN_PARTITION "output.table.partitioned.key = record");
+    }
+    return row_builder_refuse(builder, column->name,
+                              "a column of the table's key that the record's key lacks, and the "
+                              "event doesn't tell its old value. Give the table the primary key "
+                              "that its source has now. For later events, REPLICA IDENTITY FULL in "
+                              "the source helps, too");
+}
+
 bool row_builder_check_key(struct row_builder *builder)
 {
     struct table_def *def = builder->def;
@@ -206,11 +226,7 @@ bool row_builder_check_key(struct row_builder *builder)
 
         if (column->source == FROM_FIELD && !builder_key_has(builder, key->columns[i]) &&
             change_is_from_postgres(change) && builder_lacks_old_value(builder, column)) {
-            return row_builder_refuse(builder, column->name,
-                                      "a column of the table's key that the record's key lacks, "
-                                      "and the event doesn't tell its old value. Give the table "
-                                      "the primary key that its source has now. For later events, "
-                                      "REPLICA IDENTITY FULL in the source helps, too");
+            return builder_refuse_old_key(builder, column);
         }
     }
     return true;

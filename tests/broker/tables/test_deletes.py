@@ -100,7 +100,7 @@ def test_without_its_column_the_job_stops_and_deletes_nothing(new_job, database)
     database.run(advice)
     assert case.service.run(failpoint="database-before-commit:kill") == -9, case.service.log_tail()
     database.run("ALTER TABLE t DROP __deleted")
-    case.until_end(77)
+    case.until_end(78)
     database.run(advice)
     case.until_end()
     assert database.rows(SELECT) == [(1, "a", "true"), (2, "b", "false")]

@@ -34,6 +34,9 @@ def case_of_0_3(new_case, database, table, columns='"id" TEXT', **settings):
 def test_an_identity_column_goes_on_numbering(new_case, database):
     case = case_of_0_3(new_case, database, "CREATE TABLE t (id bigint GENERATED ALWAYS AS IDENTITY UNIQUE, v text)")
     case.feed(*(({"id": 70}, {"op": "u", "before": None, "after": {"id": 70, "v": v}}) for v in "ab"))
+    case.until_end(77)
+    assert "set: output.table.key = none" in case.service.log()
+    case.service.settings["output.table.key"] = "none"
     case.until_end()
     assert database.rows("SELECT * FROM t ORDER BY id") == [(1, "a"), (2, "b")]
 

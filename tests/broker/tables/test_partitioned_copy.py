@@ -1,6 +1,7 @@
 """A copy that is partitioned by a column which the records' key lacks: which key finds a row, and what that costs."""
 
 import random
+import re
 
 import pytest
 
@@ -17,9 +18,9 @@ SETTING = "output.table.partitioned.key"
 ALONE = {"group.share": "false", "group.leave.on.stop": "false"}
 
 
-def event(op, key, day=0, v="new", **more):
+def event(op, key, day=0, v="new", before=None, **more):
     row = {"id": key, "day": day, "v": v, **more}
-    return {"id": key}, {"op": op, "before": row if op == "d" else None, "after": None if op == "d" else row,
+    return {"id": key}, {"op": op, "before": row if op == "d" else before, "after": None if op == "d" else row,
                          "source": {"connector": "postgresql"}}
 
 
@@ -34,7 +35,7 @@ def new_copy(new_case, database):
 
 # ── what a batch costs ──
 
-@pytest.mark.parametrize("key, more", [("key", {}), ("auto", {"list": None})], ids=["by the record's key", "with nulls that may be unchanged TOAST"])
+@pytest.mark.parametrize("key, more", [("key", {}), ("auto", {"list": None, "before": {"day": DAYS}})], ids=["by the record's key", "with nulls that may be unchanged TOAST"])
 def test_inserts_and_updates_read_few_rows_and_keep_only_their_partition_locked(new_copy, database, key, more):
     """A trigger notes the locks just before the commit."""
     old, count = DAYS * 1000, 200
@@ -52,6 +53,16 @@ def test_inserts_and_updates_read_few_rows_and_keep_only_their_partition_locked(
     database.await_rows(f"SELECT sum(n_tup_upd) {of_partitions}", [(count,)])       # a session reports its counts when it ends
     (work,), = database.rows(f"SELECT sum(seq_tup_read + idx_scan) {of_partitions}")
     assert (database.rows("SELECT DISTINCT name FROM locked"), work // (10 * count)) == ([(f"t{DAYS}",)], 0)
+
+
+@pytest.mark.parametrize("name, value", [("output.table.key", "auto"), (SETTING, "primary")])
+def test_an_update_without_its_old_partition_waits_for_the_records_key(new_copy, database, name, value):
+    case = new_copy(**{name: value})
+    case.feed(event("c", 1, 1), event("u", 1, 2))
+    case.until_end(77)
+    case.service.settings.update(re.findall(r"set: (\S+) = (\w+)", case.service.log()))
+    case.until_end()
+    assert database.rows("SELECT id, day FROM t") == [(1, 2)]
 
 
 def test_a_partition_that_was_analyzed_while_empty_is_not_scanned_for_each_insert(new_copy, database):

@@ -96,7 +96,8 @@ def test_an_event_stays_set_aside_if_its_topic_has_lost_what_came_later(new_case
     job.case.topics("delete_records", before={f"{job.case.name}-in": {0: 3}})
     rows, reasons = job.retry()
     assert rows == [(3, "bad", "")]
-    assert len(reasons) == 2 and all("the topic no longer has this record" in str(each) for each in reasons)
+    # The topic still has the delete of key 2, so that event is left out.
+    assert len(reasons) == 1 and "the topic no longer has this record" in str(reasons[0])
 
 
 def test_a_log_of_changes_gets_each_retried_event(new_case, database):

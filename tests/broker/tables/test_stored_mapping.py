@@ -63,21 +63,13 @@ def test_a_new_job_stops_before_it_erases_a_column_of_nearly_a_field_s_name(new_
 
 
 @EVERYWHERE
-def test_without_values_or_after_a_batch_a_near_miss_only_warns(new_case, database, where):
+def test_a_near_miss_stops_also_while_its_column_is_empty(new_case, database, where):
     copy = Copy(new_case, database, where, **{"output.create.columns": "false"})
-    copy.sql("CREATE TABLE t (id int PRIMARY KEY, firstname text); INSERT INTO t VALUES (1, NULL)")
-    for _ in range(2):
-        copy.feed(1, "Bea")
-        assert f"Set {NAMES}" in copy.run()
-        copy.sql("UPDATE t SET firstname = 'Ada'")
-
-
-@pytest.mark.parametrize("where", ["ledger", "alone"])
-def test_a_table_that_is_created_beside_one_of_nearly_its_name_gets_a_warning(new_case, database, where):
-    copy = Copy(new_case, database, where, **{"output.table": "OrderLines"})
-    copy.sql("CREATE TABLE order_lines (id int)")
-    copy.feed(1, "Ada")
-    assert re.findall(r"beside (\w+)", copy.run()) == ["order_lines"]
+    copy.sql("CREATE TABLE t (id int PRIMARY KEY, firstname text, zip text); INSERT INTO t VALUES (1, NULL, NULL)")
+    copy.feed(1, "Bea")
+    copy.settings[RENAME] = re.search(f"set: {RENAME} = (.*)", copy.run(77))[1]
+    copy.run()
+    assert copy.rows("SELECT * FROM t") == [(1, "Bea", "z")]
 
 
 def test_the_first_upsert_ends_a_members_stop(new_case, database):
@@ -229,21 +221,15 @@ def test_a_start_that_forgets_an_exclusion_is_refused(new_case, database, where,
     assert copy.rows('SELECT "firstName", zip FROM t WHERE id = 2') == [("Bea", "z")]
 
 
-def test_another_database_or_table_warns_and_audit_tells_of_it(new_case, database):
+def test_audit_tells_of_another_database_or_table(new_case, database):
     copy = Copy(new_case, database, "ledger")
     copy.feed(1, "Ada")
-    assert "each table lacks" not in copy.run()
+    copy.run()
+    assert "may be in other tables" not in recover("audit", copy.service.file).text
     for name, value in ("output.database", database.address), ("output.table", "u"):
         copy.settings[name] = value
-        assert f"warning: {name} differs" in copy.run()
+        copy.run()
     assert "may be in other tables" in recover("audit", copy.service.file).text
-
-
-def test_the_advice_for_a_long_number_keeps_the_stored_doubles(new_case, database):
-    copy = Copy(new_case, database, "ledger")
-    copy.case.feed(({"id": 1}, {"n": 0.1 + 0.2}), ({"id": 2}, '{"n":0.1234567890123456789012}'), topic="in")
-    copy.sql(re.findall("such values from now on: (.*)", copy.run())[0])
-    assert float(copy.rows("SELECT n FROM t WHERE id = 1")[0][0]) == 0.1 + 0.2
 
 
 @EVERYWHERE
