@@ -97,12 +97,16 @@ static void chunk_count_sent(struct chunk *chunk, size_t index)
     chunk->sent[chunk->sent_count++] = index;
 }
 
-static bool chunk_send_savepoint(struct chunk *chunk, struct err *err)
+static bool chunk_send_command(struct chunk *chunk, const char *command, struct err *err)
 {
     chunk_count_sent(chunk, SIZE_MAX);
-    chunk_count_sent(chunk, SIZE_MAX);
-    return postgres_send(chunk->writer->postgres, "RELEASE chunk", err) &&
-           postgres_send(chunk->writer->postgres, "SAVEPOINT chunk", err);
+    return postgres_send(chunk->writer->postgres, command, err);
+}
+
+static bool chunk_send_savepoint(struct chunk *chunk, struct err *err)
+{
+    return chunk_send_command(chunk, "RELEASE chunk", err) &&
+           chunk_send_command(chunk, "SAVEPOINT chunk", err);
 }
 
 /* `last`: the row that was added to the arrays last. */
@@ -114,11 +118,17 @@ static bool chunk_send(struct chunk *chunk, enum statement statement, const stru
     if (statement == STATEMENT_WRITE && writer->method == WRITE_INSERT) {
         statement = STATEMENT_INSERT;
     }
-    if (writer->arrays.may_erase &&
-        (statement == STATEMENT_WRITE || statement == STATEMENT_MERGE ||
-         statement == STATEMENT_DELETE) &&
-        !chunk_send(chunk, STATEMENT_ERASES, last, err)) {
-        return false;
+    if (writer->arrays.may_erase && (statement == STATEMENT_WRITE || statement == STATEMENT_MERGE ||
+                                     statement == STATEMENT_DELETE)) {
+        /* A query of a partitioned table locks each partition. A rollback frees these locks. */
+        const bool unlocks = table_def_has_partition_key(writer->def);
+
+        if ((unlocks && !chunk_send_command(chunk, "SAVEPOINT erases", err)) ||
+            !chunk_send(chunk, STATEMENT_ERASES, last, err) ||
+            (unlocks && !(chunk_send_command(chunk, "ROLLBACK TO erases", err) &&
+                          chunk_send_command(chunk, "RELEASE erases", err)))) {
+            return false;
+        }
     }
     chunk_count_sent(chunk, writer->arrays.rows == 1 ? (size_t)(last - writer->rows) : SIZE_MAX);
     return postgres_writer_send(writer, statement, err);
