@@ -7,6 +7,7 @@
 #include "base/mem.h"
 
 #include <poll.h>
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -64,6 +65,7 @@ void postgres_free(struct postgres *postgres)
 {
     if (postgres != NULL) {
         postgres_disconnect(postgres);
+        strlist_deinit(&postgres->pieces);
         free(postgres);
     }
 }
@@ -225,6 +227,7 @@ bool postgres_ask(struct postgres *postgres, char *sql, struct err *err)
     bool ok = postgres_claim_ahead(postgres, sql) ||
               (postgres_roll_back_ahead(postgres, err) && postgres_send_query(postgres, sql, err));
 
+    strlist_deinit(&postgres->pieces);
     free(sql);
     return ok;
 }
@@ -250,6 +253,38 @@ bool postgres_take_answer(struct postgres *postgres, struct err *err)
 bool postgres_run(struct postgres *postgres, char *sql, struct err *err)
 {
     return postgres_ask(postgres, sql, err) && postgres_take_answer(postgres, err);
+}
+
+bool postgres_runf(struct postgres *postgres, struct err *err, const char *format, ...)
+{
+    va_list args;
+    char *sql;
+
+    va_start(args, format);
+    if (vasprintf(&sql, format, args) < 0) {
+        abort(); /* no memory: as mem.h does */
+    }
+    va_end(args);
+    return postgres_run(postgres, sql, err);
+}
+
+bool postgres_run_test(struct postgres *postgres, char *sql, bool *is_true_out, struct err *err)
+{
+    const bool ok = postgres_run(postgres, sql, err);
+
+    *is_true_out = ok && postgres_is_true(postgres, 0, 0);
+    return ok;
+}
+
+const char *postgres_keep(struct postgres *postgres, char *piece)
+{
+    strlist_add(&postgres->pieces, piece);
+    return piece;
+}
+
+const char *postgres_literal(struct postgres *postgres, const char *text)
+{
+    return postgres_keep(postgres, postgres_quote_text(text));
 }
 
 bool postgres_send_with(struct postgres *postgres, const char *sql, enum postgres_type type,

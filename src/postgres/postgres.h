@@ -51,6 +51,19 @@ const char *postgres_text(const struct postgres *postgres, int row, int column);
 int64_t postgres_number(const struct postgres *postgres, int row, int column);   /* null is 0 */
 bool postgres_is_true(const struct postgres *postgres, int row, int column);
 
+/* postgres_run of a text that is printed first. */
+MUST_CHECK bool postgres_runf(struct postgres *postgres, struct err *err, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* postgres_run of a query that returns one boolean. */
+MUST_CHECK bool postgres_run_test(struct postgres *postgres, char *sql, bool *is_true_out,
+                                  struct err *err);
+
+/* Pieces for the text of the next postgres_run, which frees them. The first call takes its piece.
+ * The second one quotes the text. */
+const char *postgres_keep(struct postgres *postgres, char *piece);
+const char *postgres_literal(struct postgres *postgres, const char *text);
+
 /* postgres_run in two halves, so that two servers can work at the same time. Between the two, the
  * connection can only be ended. */
 MUST_CHECK bool postgres_ask(struct postgres *postgres, char *sql, struct err *err);

@@ -8,6 +8,7 @@
 #ifndef POSTGRES_INTERNAL_H
 #define POSTGRES_INTERNAL_H
 
+#include "base/strlist.h"
 #include "postgres/postgres.h"
 
 #include <libpq-fe.h>
@@ -54,6 +55,7 @@ struct postgres {
     char *prepared;         /* the text of the last postgres_send; NULL = all are finished */
     size_t runs;            /* of that text, since it was parsed */
     size_t unflushed;       /* bytes of parameters since the last flush */
+    struct strlist pieces;  /* of postgres_keep */
     char name[POSTGRES_NAME_SIZE];
 };
 

@@ -65,21 +65,19 @@ static void job_from_row(const struct postgres *postgres, struct postgres_job *f
 bool postgres_job_run(struct postgres *postgres, const char *sql, const char *job, const char *rest,
                       struct err *err)
 {
-    char *name = postgres_quote_text(job);
-    bool ok = postgres_run(postgres, mem_print("%s WHERE job = %s%s", sql, name, rest), err);
-
-    free(name);
-    return ok;
+    return postgres_runf(postgres, err, "%s WHERE job = %s%s", sql, postgres_literal(postgres, job),
+                         rest);
 }
 
 bool postgres_job_read(struct postgres *postgres, const char *job, bool wait,
                        struct postgres_job *found_out, struct err *err)
 {
     *found_out = (struct postgres_job){0};
-    if (!postgres_run(postgres, mem_text("SELECT to_regclass('oncesink_job') IS NOT NULL"), err)) {
+    if (!postgres_run_test(postgres, mem_text("SELECT to_regclass('oncesink_job') IS NOT NULL"),
+                           &found_out->has_table, err)) {
         return false;
     }
-    if (!postgres_is_true(postgres, 0, 0)) {
+    if (!found_out->has_table) {
         return true;
     }
     if (!postgres_job_run(postgres, "SELECT " WRITTEN_COLUMNS " FROM oncesink_job", job,
@@ -151,13 +149,12 @@ bool postgres_job_agree_on_key(struct postgres *postgres, const char *job,
         key = ours != PARTITIONED_KEY_AUTO ? ours : PARTITIONED_KEY_RECORD;
     } else if (key == PARTITIONED_KEY_UNDECIDED &&
                (ours == PARTITIONED_KEY_RECORD || ours == PARTITIONED_KEY_PRIMARY)) {
-        char *sql =
-            mem_print(POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
-                      "UPDATE oncesink_job SET offsets = offsets || '{\"partitioned_key\":\"%s\"}'",
-                      table_form_partitioned_word(ours));
-
-        ok = postgres_job_run(postgres, sql, job, " AND ledger = '" SHARED "'; COMMIT", err);
-        free(sql);
+        ok = postgres_runf(
+            postgres, err,
+            POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
+            "UPDATE oncesink_job SET offsets = offsets || '{\"partitioned_key\":\"%s\"}' "
+            "WHERE job = %s AND ledger = '" SHARED "'; COMMIT",
+            table_form_partitioned_word(ours), postgres_literal(postgres, job));
         key = ours;
     }
     if (ok) {
@@ -189,20 +186,15 @@ bool postgres_job_read_mapping(struct postgres *postgres, const char *job,
 bool postgres_job_put_mapping(struct postgres *postgres, const char *job, const char *mapping,
                               bool is_shared, struct err *err)
 {
-    char *text = postgres_quote_text(mapping);
-    char *sql = mem_print(POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
-                          "UPDATE oncesink_job SET offsets = jsonb_set(offsets, CASE ledger "
-                          "WHEN '" SHARED "' THEN '{mapping}' ELSE '{0,mapping}' END::text[], "
-                          "to_jsonb(%s::text))",
-                          text);
-    bool ok = postgres_job_run(postgres, sql, job, "", err) &&
-              (!is_shared ||
-               postgres_job_run(postgres, "UPDATE oncesink_offset SET owner = ''", job, "", err)) &&
-              postgres_run(postgres, mem_text("COMMIT"), err);
-
-    free(sql);
-    free(text);
-    return ok;
+    return postgres_runf(postgres, err,
+                         POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
+                         "UPDATE oncesink_job SET offsets = jsonb_set(offsets, CASE ledger "
+                         "WHEN '" SHARED "' THEN '{mapping}' ELSE '{0,mapping}' END::text[], "
+                         "to_jsonb(%s::text)) WHERE job = %s",
+                         postgres_literal(postgres, mapping), postgres_literal(postgres, job)) &&
+           (!is_shared ||
+            postgres_job_run(postgres, "UPDATE oncesink_offset SET owner = ''", job, "", err)) &&
+           postgres_runf(postgres, err, "COMMIT");
 }
 
 bool postgres_job_make_table(struct postgres *postgres, struct err *err)
@@ -236,18 +228,11 @@ bool postgres_job_run_begin(struct postgres *postgres, char *sql, int columns,
     return ok;
 }
 
-static char *job_begin_sql(const char *job, const char *before, const char *after)
-{
-    char *name = postgres_quote_text(job);
-    char *sql = mem_print(POSTGRES_BEGIN "%s" LOCK_SQL "%s", before, name, after);
-
-    free(name);
-    return sql;
-}
-
 bool postgres_job_begin_ahead(struct postgres *postgres, const char *job, struct err *err)
 {
-    return postgres_ask_ahead(postgres, job_begin_sql(job, "", FOR_BATCH_SQL), err);
+    return postgres_ask_ahead(
+        postgres, mem_print(POSTGRES_BEGIN LOCK_SQL FOR_BATCH_SQL, postgres_literal(postgres, job)),
+        err);
 }
 
 bool postgres_job_begin(struct postgres *postgres, const char *job,
@@ -255,8 +240,9 @@ bool postgres_job_begin(struct postgres *postgres, const char *job,
                         struct err *err)
 {
     const char *locks = begun_out == NULL ? POSTGRES_MEMBER_LOCKS : "";
-    bool ok = postgres_job_run_begin(postgres, job_begin_sql(job, locks, ""), WRITTEN_COUNT,
-                                     begun_out, err);
+    bool ok = postgres_job_run_begin(
+        postgres, mem_print(POSTGRES_BEGIN "%s" LOCK_SQL, locks, postgres_literal(postgres, job)),
+        WRITTEN_COUNT, begun_out, err);
 
     if (ok) {
         job_from_row(postgres, found_out);
@@ -283,10 +269,8 @@ bool postgres_job_commit(struct postgres *postgres, const char *job, const struc
                          const struct ledger_inputs *inputs, struct err *err)
 {
     struct buffer json = {0};
-    char *mapping =
-        now->mapping != NULL ? postgres_quote_text(now->mapping) : mem_text(MAPPING_SQL);
-    char *offsets;
-    char *sql;
+    const char *mapping =
+        now->mapping != NULL ? postgres_literal(postgres, now->mapping) : MAPPING_SQL;
     bool ok;
 
     strbuf_add(&json, "[");
@@ -302,17 +286,15 @@ bool postgres_job_commit(struct postgres *postgres, const char *job, const struc
         strbuf_add(&json, "}");
     }
     strbuf_add(&json, "]");
-    offsets = postgres_quote_text(json.at);
-    sql = mem_print("UPDATE oncesink_job SET (" WRITTEN_COLUMNS ") = ('%s', %" PRId64
-                    ", '%s', '%s'), written = now(), "
-                    "offsets = jsonb_set(%s, '{0,mapping}', to_jsonb(%s::text))",
-                    now->written.ledger, now->written.batch, now->written.stamp, now->incarnation,
-                    offsets, mapping);
-    ok = postgres_job_run(postgres, sql, job, "; COMMIT", err);
+    ok = postgres_runf(postgres, err,
+                       "UPDATE oncesink_job SET (" WRITTEN_COLUMNS ") = ('%s', %" PRId64
+                       ", '%s', '%s'), written = now(), "
+                       "offsets = jsonb_set(%s, '{0,mapping}', to_jsonb(%s::text)) "
+                       "WHERE job = %s; COMMIT",
+                       now->written.ledger, now->written.batch, now->written.stamp,
+                       now->incarnation, postgres_literal(postgres, json.at), mapping,
+                       postgres_literal(postgres, job));
     buffer_deinit(&json);
-    free(mapping);
-    free(offsets);
-    free(sql);
     return ok;
 }
 
@@ -322,25 +304,20 @@ bool postgres_job_commit_offsets(struct postgres *postgres, const char *job,
                                  struct err *err)
 {
     struct buffer items = {0};
-    char *sql;
-    bool ok;
 
     for (size_t i = 0; i < inputs->count; i++) {
         job_open_item(&items, inputs, i);
         strbuf_add(&items, "}");
     }
-    sql = mem_print(
+    return postgres_runf(
+        postgres, err,
         "UPDATE oncesink_job SET offsets = jsonb_set((SELECT jsonb_agg(coalesce("
         "jsonb_set(stored, '{offset}', given -> 'offset'), stored, given) ORDER BY place) "
         "FROM jsonb_array_elements(offsets) WITH ORDINALITY s (stored, place) "
         "FULL JOIN jsonb_array_elements('[%s]') g (given) "
         "ON stored -> 'topic' = given -> 'topic' AND stored -> 'partition' = given -> 'partition'"
-        "), '{0,reread}', '%" PRId64 "')",
-        strbuf_text(&items), reread);
-    ok = postgres_job_run(postgres, sql, job, "; COMMIT", err);
-    buffer_deinit(&items);
-    free(sql);
-    return ok;
+        "), '{0,reread}', '%" PRId64 "') WHERE job = %s; COMMIT",
+        postgres_keep(postgres, strbuf_take(&items)), reread, postgres_literal(postgres, job));
 }
 
 #define ALL_TABLES_SQL                                                                             \
@@ -350,21 +327,16 @@ bool postgres_job_commit_offsets(struct postgres *postgres, const char *job,
 bool postgres_job_add_tables(struct postgres *postgres, const char *job, const char *tables,
                              bool is_start, struct err *err)
 {
-    char *sql = mem_print(POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
-                          "UPDATE oncesink_job SET offsets = CASE ledger WHEN '" SHARED
-                          "' THEN offsets - 'is_new' "
-                          "|| jsonb_build_object('tables', " ALL_TABLES_SQL ") "
-                          "ELSE jsonb_set(offsets, '{0,tables}', " ALL_TABLES_SQL ") END "
-                          "FROM (SELECT jsonb '%s' AS added) a",
-                          tables);
-    char *rest =
-        mem_print(" AND %s AND NOT " TABLES_SQL " @> added; COMMIT",
-                  is_start ? "batch > 0 AND NOT offsets ? 'is_new'" : "ledger = '" SHARED "'");
-    bool ok = postgres_job_run(postgres, sql, job, rest, err);
-
-    free(rest);
-    free(sql);
-    return ok;
+    return postgres_runf(
+        postgres, err,
+        POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
+        "UPDATE oncesink_job SET offsets = CASE ledger WHEN '" SHARED "' THEN offsets - 'is_new' "
+        "|| jsonb_build_object('tables', " ALL_TABLES_SQL ") "
+        "ELSE jsonb_set(offsets, '{0,tables}', " ALL_TABLES_SQL ") END "
+        "FROM (SELECT jsonb '%s' AS added) a "
+        "WHERE job = %s AND %s AND NOT " TABLES_SQL " @> added; COMMIT",
+        tables, postgres_literal(postgres, job),
+        is_start ? "batch > 0 AND NOT offsets ? 'is_new'" : "ledger = '" SHARED "'");
 }
 
 bool postgres_job_find_other(struct postgres *postgres, const struct config *config, int64_t table,
@@ -458,21 +430,19 @@ bool postgres_job_find_ahead(struct postgres *postgres, const struct config *con
 bool postgres_job_commit_shared(struct postgres *postgres, const char *job,
                                 enum partitioned_key key, const char *mapping, struct err *err)
 {
-    char *text = postgres_quote_text(mapping != NULL ? mapping : "");
-    char *sql = mem_print(
+    return postgres_runf(
+        postgres, err,
         "UPDATE oncesink_job SET ledger = '" SHARED "', "
         "batch = greatest(batch, 1), stamp = '', incarnation = '', written = now(), "
         "offsets = jsonb_build_object('partitioned_key', coalesce(" KEY_SQL ", '%s'), "
         "'tables', " TABLES_SQL ", "
         "'mapping', CASE WHEN batch > 0 THEN " MAPPING_SQL " ELSE %s END) || CASE "
         "WHEN batch = 0 OR offsets ? 'is_new' THEN jsonb '{\"is_new\":true}' ELSE '{}' END "
-        "|| jsonb_strip_nulls(jsonb_build_object('upserts', offsets -> 'upserts'))",
-        table_form_partitioned_word(key), text);
-    bool ok = postgres_job_run(postgres, sql, job, "; COMMIT", err);
-
-    free(text);
-    free(sql);
-    return ok;
+        "|| jsonb_strip_nulls(jsonb_build_object('upserts', offsets -> 'upserts')) "
+        "WHERE job = %s; COMMIT",
+        table_form_partitioned_word(key),
+        postgres_literal(postgres, mapping != NULL ? mapping : ""),
+        postgres_literal(postgres, job));
 }
 
 bool postgres_job_delete(struct postgres *postgres, const char *job, struct err *err)
@@ -498,12 +468,10 @@ bool postgres_job_terminate_old(struct postgres *postgres, const char *job,
                                 const struct postgres_xact_start *begun, struct err *err)
 {
     bool is_own = begun->text[0] != '\0';
-    char *value = postgres_quote_text(is_own ? begun->text : job);
-    bool ok = postgres_run(
-        postgres, mem_print(TERMINATE_OLD_SQL, is_own ? "xact_start" : "application_name", value),
-        err);
+    bool ok =
+        postgres_runf(postgres, err, TERMINATE_OLD_SQL, is_own ? "xact_start" : "application_name",
+                      postgres_literal(postgres, is_own ? begun->text : job));
 
-    free(value);
     if (ok && postgres_row_count(postgres) > 0) {
         log_notice("the job has ended the transaction that its last connection left open in the "
                    "database");

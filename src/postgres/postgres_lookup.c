@@ -29,27 +29,23 @@ struct lookup {
 bool postgres_lookup_may_read(struct postgres *postgres, const struct table_def *def, bool *may_out,
                               struct err *err)
 {
-    char *name = postgres_quote_text(def->name);
-    bool ok =
-        postgres_run(postgres, mem_print("SELECT has_table_privilege(%s, 'SELECT')", name), err);
+    bool ok = postgres_run_test(postgres,
+                                mem_print("SELECT has_table_privilege(%s, 'SELECT')",
+                                          postgres_literal(postgres, def->name)),
+                                may_out, err);
 
-    free(name);
-    *may_out = ok && postgres_is_true(postgres, 0, 0) &&
-               (def->postgres.limited == NULL || strchr(def->postgres.limited, 'r') == NULL);
+    *may_out &= def->postgres.limited == NULL || strchr(def->postgres.limited, 'r') == NULL;
     return ok;
 }
 
 bool postgres_lookup_any(struct postgres *postgres, const struct table_def *def,
                          const char *condition, bool *has_out, struct err *err)
 {
-    bool ok = postgres_run(
+    return postgres_run_test(
         postgres,
         mem_print("SET LOCAL statement_timeout = 0; SELECT EXISTS (SELECT FROM %s WHERE %s)",
                   def->name, condition),
-        err);
-
-    *has_out = ok && postgres_is_true(postgres, 0, 0);
-    return ok;
+        has_out, err);
 }
 
 /* ---- the parameter ---- */

@@ -4,7 +4,6 @@
 #include "base/strbuf.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 /* A living owner has ended its batch before it gives a partition up. So postgres_offset_acquire
  * only waits for a process that hangs, or whose machine is gone. */
@@ -39,14 +38,10 @@ enum { ACQUIRE_LOCK_MS = 1000 };
 
 bool postgres_offset_find_tables(struct postgres *postgres, bool *are_there_out, struct err *err)
 {
-    if (!postgres_run(postgres,
-                      mem_text("SELECT to_regclass('oncesink_offset') IS NOT NULL AND "
-                               "to_regclass('oncesink_set_aside') IS NOT NULL"),
-                      err)) {
-        return false;
-    }
-    *are_there_out = postgres_is_true(postgres, 0, 0);
-    return true;
+    return postgres_run_test(postgres,
+                             mem_text("SELECT to_regclass('oncesink_offset') IS NOT NULL AND "
+                                      "to_regclass('oncesink_set_aside') IS NOT NULL"),
+                             are_there_out, err);
 }
 
 bool postgres_offset_make_tables(struct postgres *postgres, struct err *err)
@@ -96,8 +91,8 @@ char *postgres_offset_values(const struct shared_offsets *partitions)
     return strbuf_take(&text);
 }
 
-/* After READ_SQL. */
-static void offsets_add_rows(const struct postgres *postgres, struct shared_offsets *offsets)
+/* After READ_SQL. Returns true. */
+static bool offsets_add_rows(const struct postgres *postgres, struct shared_offsets *offsets)
 {
     enum { TOPIC, PARTITION, TOPIC_ID, NEXT_OFFSET, OWNER, FIRST_UNSENT, HAS_WANTED };
 
@@ -114,46 +109,51 @@ static void offsets_add_rows(const struct postgres *postgres, struct shared_offs
         snprintf(row.owner, sizeof(row.owner), "%s", postgres_text(postgres, i, OWNER));
         (void)shared_offsets_put(offsets, &row);
     }
+    return true;
 }
 
 bool postgres_offset_read(struct postgres *postgres, const char *job,
                           struct shared_offsets *offsets, struct err *err)
 {
-    char *name = postgres_quote_text(job);
-    bool ok = postgres_run(postgres, mem_print(READ_SQL, name), err);
-
-    free(name);
-    if (ok) {
-        offsets_add_rows(postgres, offsets);
-    }
-    return ok;
+    return postgres_runf(postgres, err, READ_SQL, postgres_literal(postgres, job)) &&
+           offsets_add_rows(postgres, offsets);
 }
 
 bool postgres_offset_note_upserts(struct postgres *postgres, const char *job,
                                   const struct strlist *tables, bool has_upsert, struct err *err)
 {
     const char *merged = has_upsert ? UPSERTS_SQL " || notes" : "notes || " UPSERTS_SQL;
-    char *name = postgres_quote_text(job);
     struct buffer list = {0};
-    bool ok;
 
     for (size_t i = 0; i < tables->count; i++) {
-        char *quoted = postgres_quote_text(tables->items[i]);
-
-        strbuf_list(&list, ", ", "%s", quoted);
-        free(quoted);
+        strbuf_list(&list, ", ", "%s", postgres_literal(postgres, tables->items[i]));
     }
-    ok = postgres_run(
-        postgres,
-        mem_print(POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
-                  "UPDATE oncesink_job SET offsets = jsonb_set(offsets, '{upserts}', %s) FROM "
-                  "(SELECT jsonb_object_agg(t, %s) AS notes FROM unnest(ARRAY[%s]) t) n "
-                  "WHERE job = %s AND jsonb_typeof(offsets) = 'object' "
-                  "AND (%s) <> " UPSERTS_SQL "; COMMIT",
-                  merged, has_upsert ? "true" : "false", strbuf_text(&list), name, merged),
-        err);
-    buffer_deinit(&list);
-    free(name);
+    return postgres_runf(
+        postgres, err,
+        POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
+        "UPDATE oncesink_job SET offsets = jsonb_set(offsets, '{upserts}', %s) FROM "
+        "(SELECT jsonb_object_agg(t, %s) AS notes FROM unnest(ARRAY[%s]) t) n "
+        "WHERE job = %s AND jsonb_typeof(offsets) = 'object' "
+        "AND (%s) <> " UPSERTS_SQL "; COMMIT",
+        merged, has_upsert ? "true" : "false", postgres_keep(postgres, strbuf_take(&list)),
+        postgres_literal(postgres, job), merged);
+}
+
+/* *has_out: a partition of one of these topics meets the condition. Frees the condition. */
+static bool offsets_find_topic(struct postgres *postgres, const char *job,
+                               const struct strlist *topics, char *condition, bool *has_out,
+                               struct err *err)
+{
+    const bool ok =
+        postgres_runf(postgres, err,
+                      "SELECT DISTINCT topic FROM oncesink_offset JOIN oncesink_job "
+                      "USING (job) WHERE job = %s AND %s",
+                      postgres_literal(postgres, job), postgres_keep(postgres, condition));
+
+    *has_out = false;
+    for (int i = 0; ok && i < postgres_row_count(postgres); i++) {
+        *has_out |= strlist_has(topics, postgres_text(postgres, i, 0));
+    }
     return ok;
 }
 
@@ -161,42 +161,20 @@ bool postgres_offset_has_upsert(struct postgres *postgres, const char *job, cons
                                 const struct strlist *topics, bool had_batch, bool *has_out,
                                 struct err *err)
 {
-    char *name = postgres_quote_text(job);
-    char *quoted = postgres_quote_text(table);
-    bool ok = postgres_run(
-        postgres,
-        mem_print("SELECT DISTINCT topic FROM oncesink_offset JOIN oncesink_job USING (job) WHERE "
-                  "job = %s AND coalesce((" UPSERTS_SQL " ->> %s)::boolean, %s)",
-                  name, quoted, had_batch ? "next_offset > 0" : "false"),
-        err);
-
-    *has_out = false;
-    for (int i = 0; ok && i < postgres_row_count(postgres); i++) {
-        *has_out |= strlist_has(topics, postgres_text(postgres, i, 0));
-    }
-    free(quoted);
-    free(name);
-    return ok;
+    return offsets_find_topic(postgres, job, topics,
+                              mem_print("coalesce((" UPSERTS_SQL " ->> %s)::boolean, %s)",
+                                        postgres_literal(postgres, table),
+                                        had_batch ? "next_offset > 0" : "false"),
+                              has_out, err);
 }
 
 bool postgres_offset_had_table(struct postgres *postgres, const char *job,
                                const struct strlist *topics, bool *had_out, struct err *err)
 {
-    char *name = postgres_quote_text(job);
-    bool ok = postgres_run(
-        postgres,
-        mem_print("SELECT DISTINCT topic FROM oncesink_offset JOIN oncesink_job USING (job) WHERE "
-                  "job = %s AND next_offset > 0 AND offsets -> 'tables' @> "
-                  "jsonb_build_array(jsonb_build_object('topic', topic))",
-                  name),
-        err);
-
-    *had_out = false;
-    for (int i = 0; ok && i < postgres_row_count(postgres); i++) {
-        *had_out |= strlist_has(topics, postgres_text(postgres, i, 0));
-    }
-    free(name);
-    return ok;
+    return offsets_find_topic(postgres, job, topics,
+                              mem_text("next_offset > 0 AND offsets -> 'tables' @> "
+                                       "jsonb_build_array(jsonb_build_object('topic', topic))"),
+                              had_out, err);
 }
 
 /* A separate statement reads the rows: only its new snapshot has the entries of a transaction that
@@ -205,23 +183,16 @@ bool postgres_offset_acquire(struct postgres *postgres, const char *job,
                              const struct shared_offsets *partitions, const char *owner,
                              struct shared_offsets *offsets, struct err *err)
 {
-    char *name = postgres_quote_text(job);
-    char *values = postgres_offset_values(partitions);
-    bool ok = postgres_run(postgres,
-                           mem_print(POSTGRES_BEGIN
-                                     "SET LOCAL lock_timeout = %d; "
-                                     "UPDATE oncesink_offset o SET owner = '%s', topic_id = "
-                                     "coalesce(nullif(o.topic_id, ''), p.topic_id) FROM %s "
-                                     "WHERE " IS_LISTED "; " READ_SQL "; COMMIT",
-                                     ACQUIRE_LOCK_MS, owner, values, name, name),
-                           err);
+    const char *name = postgres_literal(postgres, job);
 
-    free(name);
-    free(values);
-    if (ok) {
-        offsets_add_rows(postgres, offsets);
-    }
-    return ok;
+    return postgres_runf(postgres, err,
+                         POSTGRES_BEGIN "SET LOCAL lock_timeout = %d; "
+                                        "UPDATE oncesink_offset o SET owner = '%s', topic_id = "
+                                        "coalesce(nullif(o.topic_id, ''), p.topic_id) FROM %s "
+                                        "WHERE " IS_LISTED "; " READ_SQL "; COMMIT",
+                         ACQUIRE_LOCK_MS, owner,
+                         postgres_keep(postgres, postgres_offset_values(partitions)), name, name) &&
+           offsets_add_rows(postgres, offsets);
 }
 
 /* A row's xmax names the transaction that is changing it. No time-out of the server would end a
@@ -229,20 +200,16 @@ bool postgres_offset_acquire(struct postgres *postgres, const char *job,
 bool postgres_offset_terminate_holders(struct postgres *postgres, const char *job,
                                        const struct shared_offsets *partitions, struct err *err)
 {
-    char *name = postgres_quote_text(job);
-    char *values = postgres_offset_values(partitions);
-    bool ok = postgres_run(
-        postgres,
-        mem_print("SELECT pg_terminate_backend(pid) FROM (SELECT pid FROM pg_stat_activity "
-                  "WHERE usename = session_user AND "
-                  "application_name = current_setting('application_name') AND backend_xid::text IN "
-                  "(SELECT o.xmax::text FROM oncesink_offset o, %s WHERE " IS_LISTED ") "
-                  "OFFSET 0) holders",
-                  values, name),
-        err);
+    bool ok = postgres_runf(
+        postgres, err,
+        "SELECT pg_terminate_backend(pid) FROM (SELECT pid FROM pg_stat_activity "
+        "WHERE usename = session_user AND "
+        "application_name = current_setting('application_name') AND backend_xid::text IN "
+        "(SELECT o.xmax::text FROM oncesink_offset o, %s WHERE " IS_LISTED ") "
+        "OFFSET 0) holders",
+        postgres_keep(postgres, postgres_offset_values(partitions)),
+        postgres_literal(postgres, job));
 
-    free(name);
-    free(values);
     if (ok && postgres_row_count(postgres) > 0) {
         log_notice("the job has ended the transaction that the last owner of its partitions left "
                    "open in the database");
@@ -255,18 +222,15 @@ bool postgres_offset_begin(struct postgres *postgres, const char *job,
                            const struct shared_offsets *partitions,
                            struct postgres_xact_start *begun_out, struct err *err)
 {
-    char *name = postgres_quote_text(job);
-    char *values = postgres_offset_values(partitions);
     bool ok = postgres_job_run_begin(
         postgres,
         mem_print(POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
                   "UPDATE oncesink_offset o SET next_offset = p.until FROM %s WHERE " IS_LISTED
                   " AND (o.owner, o.next_offset) = (p.owner, p.next_offset) RETURNING 1",
-                  values, name),
+                  postgres_keep(postgres, postgres_offset_values(partitions)),
+                  postgres_literal(postgres, job)),
         1, begun_out, err);
 
-    free(name);
-    free(values);
     if (ok && (size_t)postgres_row_count(postgres) != partitions->count) {
         return err_set(err, ERR_TEMPORARY, 0, POSTGRES_OFFSET_MOVED);
     }
@@ -276,27 +240,15 @@ bool postgres_offset_begin(struct postgres *postgres, const char *job,
 bool postgres_offset_put(struct postgres *postgres, const char *job,
                          const struct shared_offsets *offsets, struct err *err)
 {
-    char *name;
-    char *values;
-    bool ok;
-
-    if (offsets->count == 0) {
-        return true;
-    }
-    name = postgres_quote_text(job);
-    values = postgres_offset_values(offsets);
-    ok = postgres_run(
-        postgres,
-        mem_print(
-            "INSERT INTO oncesink_offset (job, topic, partition, topic_id, next_offset, owner) "
-            "SELECT %s, topic, partition, topic_id, next_offset, '' FROM %s "
-            "ON CONFLICT (job, topic, partition) DO UPDATE SET topic_id = excluded.topic_id, "
-            "next_offset = excluded.next_offset, owner = ''",
-            name, values),
-        err);
-    free(name);
-    free(values);
-    return ok;
+    return offsets->count == 0 ||
+           postgres_runf(
+               postgres, err,
+               "INSERT INTO oncesink_offset (job, topic, partition, topic_id, next_offset, owner) "
+               "SELECT %s, topic, partition, topic_id, next_offset, '' FROM %s "
+               "ON CONFLICT (job, topic, partition) DO UPDATE SET topic_id = excluded.topic_id, "
+               "next_offset = excluded.next_offset, owner = ''",
+               postgres_literal(postgres, job),
+               postgres_keep(postgres, postgres_offset_values(offsets)));
 }
 
 bool postgres_offset_lock(struct postgres *postgres, const char *job, struct err *err)
@@ -307,9 +259,8 @@ bool postgres_offset_lock(struct postgres *postgres, const char *job, struct err
 bool postgres_offset_delete(struct postgres *postgres, const char *job, const char *topic,
                             struct err *err)
 {
-    char *rest = topic == NULL ? mem_text("") : mem_print(" AND topic = '%s'", topic);
-    bool ok = postgres_job_run(postgres, "DELETE FROM oncesink_offset", job, rest, err);
+    const char *rest =
+        topic == NULL ? "" : postgres_keep(postgres, mem_print(" AND topic = '%s'", topic));
 
-    free(rest);
-    return ok;
+    return postgres_job_run(postgres, "DELETE FROM oncesink_offset", job, rest, err);
 }

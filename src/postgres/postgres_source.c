@@ -30,12 +30,8 @@ struct source_table *source_topics_find(const struct source_topics *topics, cons
 static bool postgres_source_find_table(struct postgres *postgres, bool *is_there_out,
                                        struct err *err)
 {
-    if (!postgres_run(postgres, mem_text("SELECT to_regclass('oncesink_source') IS NOT NULL"),
-                      err)) {
-        return false;
-    }
-    *is_there_out = postgres_is_true(postgres, 0, 0);
-    return true;
+    return postgres_run_test(
+        postgres, mem_text("SELECT to_regclass('oncesink_source') IS NOT NULL"), is_there_out, err);
 }
 
 /* IF NOT EXISTS needs the right to create tables even if the table is there. */
@@ -55,16 +51,11 @@ static bool postgres_source_make_table(struct postgres *postgres, struct err *er
 
 bool postgres_source_begin(struct postgres *postgres, const char *job, struct err *err)
 {
-    char *name = postgres_quote_text(job);
-    bool ok = postgres_run(
-        postgres,
-        mem_print(POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
-                  "SELECT pg_advisory_xact_lock(hashtext('oncesink_source'), hashtext(%s))",
-                  name),
-        err);
-
-    free(name);
-    return ok && postgres_source_make_table(postgres, err);
+    return postgres_runf(postgres, err,
+                         POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
+                         "SELECT pg_advisory_xact_lock(hashtext('oncesink_source'), hashtext(%s))",
+                         postgres_literal(postgres, job)) &&
+           postgres_source_make_table(postgres, err);
 }
 
 /* No job has the name ''. */
@@ -77,22 +68,14 @@ bool postgres_source_try(struct postgres *postgres, struct err *err)
 bool postgres_source_put(struct postgres *postgres, const char *job, const char *topic,
                          const char *copy, const char *json, struct err *err)
 {
-    char *values[] = {postgres_quote_text(job), postgres_quote_text(topic),
-                      postgres_quote_text(copy), postgres_quote_text(json)};
-    bool ok = postgres_run(
-        postgres,
-        mem_print(
-            "INSERT INTO oncesink_source AS t (job, topic, copy, source) VALUES (%s, %s, %s, %s) "
-            "ON CONFLICT (job, topic) DO UPDATE SET copy = excluded.copy, source = "
-            "excluded.source, written = now() "
-            "WHERE (t.copy, t.source) <> (excluded.copy, excluded.source)",
-            values[0], values[1], values[2], values[3]),
-        err);
-
-    for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++) {
-        free(values[i]);
-    }
-    return ok;
+    return postgres_runf(
+        postgres, err,
+        "INSERT INTO oncesink_source AS t (job, topic, copy, source) VALUES (%s, %s, %s, %s) "
+        "ON CONFLICT (job, topic) DO UPDATE SET copy = excluded.copy, source = "
+        "excluded.source, written = now() "
+        "WHERE (t.copy, t.source) <> (excluded.copy, excluded.source)",
+        postgres_literal(postgres, job), postgres_literal(postgres, topic),
+        postgres_literal(postgres, copy), postgres_literal(postgres, json));
 }
 
 bool postgres_source_read(struct postgres *postgres, const char *job,
