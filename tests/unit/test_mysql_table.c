@@ -26,7 +26,7 @@ static struct scene *scene_new(const char *type, char order)
     struct scene *scene = mem_zero(sizeof(*scene));
     struct comparison_facts facts = {.config = &scene->config, .name = "db.t", .is_mysql = true};
 
-    mysql_table_add_column(&scene->table, "k", type, "", true);
+    mysql_table_add_column(&scene->table, "k", type, "", "");
     mysql_table_add_key_part(&scene->table, "expression", "", 'A');
     mysql_table_add_key_part(&scene->table, "PRIMARY", "k", order);
     scene->def = mysql_table_define(&scene->table, "`t`");
@@ -134,6 +134,32 @@ static void only_a_real_escape_of_u0000_is_replaced(void **state)
     buffer_deinit(&array);
 }
 
+static void a_zero_date_becomes_what_debezium_sends(void **state)
+{
+    static char *const CASES[][2] = {
+        {NULL, ""},
+        {"", "1970-01-01"},
+        {"0000-00-00 00:00:00", "1970-01-01"},
+        {"CURRENT_TIMESTAMP", "1970-01-01"},
+        {"2099-12-31 01:02:03", "2099-12-31 01:02:03"},
+    };
+    static const char ZERO[] = "0000-00-00 00:00:00";
+
+    (void)state;
+    for (size_t i = 0; i < COUNT(CASES); i++) {
+        const struct mysql_column column = {.kind = MYSQL_DATETIME,
+                                            .required_default = CASES[i][0]};
+        struct known_losses losses = {0};
+        struct buffer array = {0};
+        const struct mysql_values values = {.column = &column, .array = &array, .losses = &losses};
+
+        mysql_values_add(&values, ZERO, strlen(ZERO));
+        assert_int_equal(array.size, sizeof(uint32_t) + strlen(CASES[i][1]));
+        assert_memory_equal(array.at + sizeof(uint32_t), CASES[i][1], strlen(CASES[i][1]));
+        buffer_deinit(&array);
+    }
+}
+
 static void a_definition_tells_cascades_and_ignores_inserts(void **state)
 {
 #define RULE "`a` FOREIGN KEY (`p`) REFERENCES `p` (`id`) ON DELETE SET NULL"
@@ -155,6 +181,7 @@ int main(void)
         cmocka_unit_test(a_key_of_the_copy_becomes_a_typed_literal_or_null),
         cmocka_unit_test(an_enum_is_paged_by_the_numbers_of_its_labels),
         cmocka_unit_test(only_a_real_escape_of_u0000_is_replaced),
+        cmocka_unit_test(a_zero_date_becomes_what_debezium_sends),
         cmocka_unit_test(a_definition_tells_cascades_and_ignores_inserts),
     };
 

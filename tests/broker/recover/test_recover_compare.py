@@ -26,6 +26,8 @@ public.t     3  equal
 in the source, but not filled by this job: public.unsent
 1 table is unproven
 """
+    drift.source.run("".join(f"CREATE TABLE empty{n} (id int);" for n in range(25)) + "CREATE UNLOGGED TABLE visits (id int)")
+    assert ", public.unsent, public.visits\n" in drift.recover("compare").text
     drift.copy.run(DAMAGE)
     drift.service.ledger.unlink()
     answer = drift.recover("compare", "--table", "t", "--metrics", tmp_path / "compare.prom")

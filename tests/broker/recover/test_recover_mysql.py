@@ -144,6 +144,9 @@ NEAREST = [
     ("float", "float8", "1.1", "1.1", "1.1000001"),
     ("float(7,2)", "float8", "1.1", "1.100000023841858", "1.11"),
     ("double", "float8", "0.1", "0.1", "0.10000000000000002"),
+    ("double", "float8", "round(-0.04e0, 1)", "-0", "5e-324"),
+    ("float", "real", "round(-0.04e0, 1)", "-0", "-1e-30"),
+    ("date NOT NULL DEFAULT '2099-12-31'", "date", "0", "2099-12-31", "'1970-01-01'"),
     ("bit(64)", "varbit", "18446744073709551615", "1" * 64, "18446744073709551614"),
     ("bit(1)", "boolean", "1", "t", "0"),
     ("varchar(9)", "text", "'ann'", "ann", "'Ann'"),
@@ -200,7 +203,7 @@ def test_known_losses_are_counted_and_never_hide_a_key(shop):
     tables = shop.compare(3)
     assert [tables["t"][name] for name in ("verdict", "zero_dates", "nul_values")] == ["equal", 2, 2]
     assert tables["day"]["verdict"] == tables["word"]["verdict"] == "unproven"
-    assert "equal; 2 zero dates taken as NULL or 1970; 2 values with U+0000" in shop.recover("compare").text
+    assert "equal; 2 zero dates taken as NULL, the default or 1970; 2 values with U+0000" in shop.recover("compare").text
 
 
 def test_only_jsonb_has_the_escape_replaced_and_a_lost_member_differs(shop):
@@ -222,6 +225,16 @@ def test_labels_that_the_collation_takes_as_equal_hide_no_row(shop):
               "CREATE TABLE t (k text PRIMARY KEY); CREATE TABLE twice (k text PRIMARY KEY); INSERT INTO twice VALUES ('a')")
     tables = shop.compare(2)
     assert tables["t"]["missing_examples"] == ["(A)"] and "ambiguous" in tables["twice"]["why"]
+
+
+def test_repair_leaves_a_column_with_an_excluded_path_or_a_converted_time(shop):
+    shop.fill("""CREATE TABLE t (id int PRIMARY KEY, v text, doc text, made int); INSERT INTO t VALUES (1, 'a', '[{"card": 7}]', 0)""",
+              "CREATE TABLE t (id int PRIMARY KEY, v text, doc text, made text); INSERT INTO t VALUES (1, 'b', '[{}]', '1970-01-01T00:00:00Z')")
+    shop.set(output__table__exclude="t.$.doc[*].card", output__table__types="made:unix-seconds")
+    shop.write_a_batch()
+    table = shop.ask("repair", "--yes", "--force", code=3)[f"{shop.name}.t"]
+    assert table["columns_not_compared"] == "doc (excluded), made (output.table.types converts it)"
+    assert shop.copy.rows("SELECT * FROM t") == [(1, "a", "[{}]", "1970-01-01T00:00:00Z")]
 
 
 def test_a_mistyped_entry_of_include_gives_a_warning(shop):
@@ -393,6 +406,8 @@ def test_a_change_between_the_looks_is_no_difference_and_a_migration_gives_75(sh
 
 def test_flattened_events_work_with_the_printed_fields(shop):
     shop.source.run("CREATE TABLE t (id int PRIMARY KEY, v text); INSERT INTO t VALUES (1, 'a')")
+    shop.copy.run("CREATE TABLE t (id int PRIMARY KEY, v text)")
+    shop.set(output__table__types="debezium")
     row = {"id": 1, "v": "a", "__deleted": "false"}
     shop.publish({"t": ({"id": 1}, row)})
     answer = shop.recover("compare")
@@ -469,8 +484,9 @@ def test_repair_shows_its_plan_and_ends_with_equal_tables(drifted):
 
 
 def test_repair_writes_each_type_as_it_is_compared(shop):
-    names = [name for name, (_, fitting, _) in TYPES.items() if fitting != "point" and "geo" not in fitting]
+    names = [name for name, (_, fitting, _) in TYPES.items() if "geo" not in fitting]
     values = {name: list(TYPES[name][2]) for name in names}
+    values["point"] += ["Point(0, 0.1)", "Point(5e-324, -1.7976931348623157e308)", "NULL"]
     shop.fill(f"CREATE TABLE t (id int PRIMARY KEY, {', '.join(f'c_{name} {TYPES[name][0]}' for name in names)}); INSERT INTO t VALUES " +
               ", ".join(f"({n}, {', '.join(values[name][n % len(values[name])] for name in names)})" for n in range(4)),
               f"CREATE TABLE t (id int PRIMARY KEY, {', '.join(f'c_{name} {TYPES[name][1]}' for name in names)}); INSERT INTO t VALUES (0), (1)")
@@ -478,6 +494,21 @@ def test_repair_writes_each_type_as_it_is_compared(shop):
     table = shop.ask("repair", "--yes", "--force", code=0)[f"{shop.name}.t"]
     assert (table["updated"], table["inserted"]) == (2, 2)
     shop.assert_equal()
+
+
+def test_a_new_row_gets_the_job_s_position(shop):
+    shop.fill(PLAIN, "CREATE TABLE t (id int PRIMARY KEY, v text, kafka_topic text NOT NULL, kafka_partition int NOT NULL, "
+                     "kafka_offset bigint NOT NULL, kafka_timestamp bigint NOT NULL)")
+    shop.ask("repair", "--yes", "--force", code=0)
+    assert shop.copy.rows("SELECT kafka_topic, kafka_partition, kafka_offset, kafka_timestamp > 1e12 FROM t") == [
+        (f"{shop.name}.public.t", 0, 0, True)] * 3
+
+
+def test_a_new_row_gets_no_version_that_could_outdate_an_event(shop):
+    shop.fill(PLAIN, "CREATE TABLE t (id int PRIMARY KEY, v text, kafka_offset bigint, kafka_timestamp bigint)")
+    shop.set(output__table__version="kafka_timestamp")
+    shop.ask("repair", "--yes", "--force", code=0)
+    assert shop.copy.rows("SELECT kafka_offset, kafka_timestamp FROM t") == [(0, None)] * 3
 
 
 def test_repair_needs_a_stopped_job_that_has_read_all(drifted):
@@ -504,12 +535,18 @@ def test_a_job_cannot_start_during_a_repair_and_a_kill_frees_it(drifted):
     assert drifted.recover("repair", "--yes", "--delete", "--force").code == 0 and rows_of(drifted) == AFTER
 
 
+def last_insert(shop):
+    """Its file, position and server. From now on, `repair` may look for it in the binary log."""
+    shop.source.run(f"GRANT {'BINLOG MONITOR' if shop.is_mariadb else 'REPLICATION SLAVE'} ON *.* TO {shop.name}")
+    file = shop.source.run("SHOW BINARY LOGS").splitlines()[-1].split("\t")[0]
+    _, position, _, server_id, *_ = [line.split("\t") for line in shop.source.run(f"SHOW BINLOG EVENTS IN '{file}'").splitlines()
+                                     if "\tWrite_rows" in line][-1]
+    return file, position, server_id
+
+
 def test_only_the_server_of_the_events_is_taken_without_force(drifted):
     assert_refused(drifted, 77, "no event shows that Debezium reads")
-    drifted.source.run(f"GRANT {'BINLOG MONITOR' if drifted.is_mariadb else 'REPLICATION SLAVE'} ON *.* TO {drifted.name}")
-    file = drifted.source.run("SHOW BINARY LOGS").splitlines()[-1].split("\t")[0]
-    _, position, _, server_id, *_ = [line.split("\t") for line in drifted.source.run(f"SHOW BINLOG EVENTS IN '{file}'").splitlines()
-                                     if "\tWrite_rows" in line][-1]
+    file, position, server_id = last_insert(drifted)
     drifted.write_a_batch(ts_ms=2000, file=file, pos=int(position), server_id=int(server_id) + 1)
     assert_refused(drifted, 77, "staging")
     drifted.write_a_batch(ts_ms=3000, file=file, pos=int(position) + 1, server_id=int(server_id))
@@ -527,6 +564,36 @@ def test_repair_does_not_undo_the_application_s_writes(drifted):
     drifted.copy.run("INSERT INTO t VALUES (10, 'after the move')")
     answer = drifted.recover("repair", "--yes", "--delete", "--force")
     assert answer.code == 77 and "undo its writes" in answer.complaint and len(rows_of(drifted)) == 4, answer
+
+
+def test_repair_does_not_bring_back_what_the_application_may_have_deleted(shop):
+    tables = "lacking", "deleted", "truncated"
+    shop.fill("".join(PLAIN.replace(" t ", f" {table} ") for table in tables))
+    shop.source.run("INSERT INTO lacking VALUES (9, 'nine')")
+    file, position, server_id = last_insert(shop)
+    shop.write_a_batch(ts_ms=2000, file=file, pos=int(position), server_id=int(server_id))
+    shop.copy.run("DELETE FROM deleted WHERE id = 1; TRUNCATE truncated")
+    shop.copy.await_rows("SELECT n_live_tup FROM pg_stat_user_tables WHERE relname IN ('deleted', 'truncated') ORDER BY relname", [(2,), (0,)])
+    sizes = "SELECT " + ", ".join(f"(SELECT count(*) FROM {table}) {table}" for table in tables)
+    answer = shop.recover("repair", "--yes")
+    assert answer.code == 77 and "rows that it has deleted" in answer.complaint and shop.copy.rows(sizes) == [(4, 2, 0)], answer
+    assert shop.recover("repair", "--yes", "--force").code == 0 and shop.copy.rows(sizes) == [(4, 3, 3)]
+
+
+def test_the_printed_statements_clear_an_old_channel_and_complete_the_log(drifted):
+    drifted.source.run(f"GRANT {'SLAVE MONITOR' if drifted.is_mariadb else 'REPLICATION CLIENT'} ON *.* TO {drifted.name}")
+    channel = "MASTER 'old' TO MASTER_HOST" if drifted.is_mariadb else "REPLICATION SOURCE TO SOURCE_HOST"
+    drifted.source.run(f"CHANGE {channel} = '127.0.0.1'")      # never started
+    answer = drifted.recover("repair", "--yes", "--delete", "--force")
+    assert answer.code == 77 and rows_of(drifted) == BEFORE, answer
+    drifted.source.run(re.search("RESET REPLICA .*", answer.complaint)[0])
+    assert drifted.recover("repair", "--yes", "--delete", "--force").code == 0 and rows_of(drifted) == AFTER
+
+    drifted.source.run("SET GLOBAL binlog_row_image = MINIMAL, GLOBAL "
+                       + ("log_bin_compress = ON" if drifted.is_mariadb else "binlog_row_value_options = PARTIAL_JSON"))
+    statements = re.search("SET GLOBAL .*", drifted.recover("compare").text)[0]
+    drifted.source.run(statements)
+    assert statements.count(";") == 2 and drifted.recover("compare", "--json").json()["log_statements"] is None
 
 
 def test_a_read_only_source_must_show_that_it_is_no_replica(drifted):

@@ -65,7 +65,7 @@ def test_it_deletes_and_revives_softly_and_leaves_the_job_s_columns_alone(drift)
     drift.source.run("DELETE FROM t WHERE id = 1")
     drift.copy.run("UPDATE t SET kafka_deleted = true, v = NULL WHERE id = 2; UPDATE t SET v = 'x' WHERE id = 3; DELETE FROM t WHERE id = 4")
     assert counts(drift.ask("repair", "--delete", "--yes", code=0)["t"]) == (2, 1, 1)
-    assert rows(drift.copy) == [(1, "a", "A", True, 0), (2, "b", "B", False, 1), (3, "c", "C", False, 2), (4, "d", "D", False, None)]
+    assert rows(drift.copy) == [(1, "a", "A", True, 0), (2, "b", "B", False, 1), (3, "c", "C", False, 2), (4, "d", "D", False, 3)]
     drift.ask("compare", code=0)
 
 

@@ -38,6 +38,7 @@ bool compare_init(struct compare *compare, struct survey *survey, bool is_repair
     const struct config *config = survey->config;
     const struct diff_options options = {.is_for_repair = is_repair,
                                          .deletes = survey->line.deletes,
+                                         .undoes_deletes = survey->line.force,
                                          .takes_any_name = survey->line.force && !is_repair,
                                          .needs_key = survey->line.watch,
                                          .await_replay = compare_await_replay,

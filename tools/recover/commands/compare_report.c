@@ -8,8 +8,6 @@
 
 #include <inttypes.h>
 
-enum { OTHERS_SHOWN = 20 };
-
 static const char *const KIND_WORDS[DIFF_KINDS] = {"missing", "surplus", "differ"};
 static const char *const WRITTEN_WORDS[DIFF_KINDS] = {"inserted", "deleted", "updated"};
 
@@ -124,7 +122,8 @@ static void result_add(struct buffer *result, const struct diff_table *table)
     result_add_rows(result, table->changing - table->stale - table->one_sided, "kept changing");
     result_add_rows(result, table->filtered,
                     "only in the source, where a publication has a row filter");
-    result_add_count(result, table->losses.zero_dates, "zero date", "taken as NULL or 1970");
+    result_add_count(result, table->losses.zero_dates, "zero date",
+                     "taken as NULL, the default or 1970");
     result_add_count(result, table->losses.nul_values, "value", "with U+0000 taken as U+FFFD");
     if (comparison->left_out.size > 0) {
         strbuf_add(result, "; not compared: %s", comparison->left_out.at);
@@ -239,17 +238,20 @@ static void report_others(const struct compare *compare)
     const struct strlist *others = &compare->others;
     struct buffer line = {0};
 
-    for (size_t i = 0; i < others->count && i < OTHERS_SHOWN; i++) {
+    for (size_t i = 0; i < others->count; i++) {
         strbuf_add(&line, "%s%s", i == 0 ? "in the source, but not filled by this job: " : ", ",
                    others->items[i]);
-    }
-    if (others->count > OTHERS_SHOWN) {
-        strbuf_add(&line, ", and %zu more", others->count - OTHERS_SHOWN);
     }
     if (line.size > 0) {
         report_print(line.at);
     }
     buffer_deinit(&line);
+    if (compare->diff->log_statements.size > 0) {
+        printf("Debezium loses changes with the source's binary log as it is. Put these values "
+               "into the server's options, run this there, and then let the application "
+               "reconnect: %s\n",
+               compare->diff->log_statements.at);
+    }
     if (compare->diff->source.is_standby) {
         puts("The source is a standby, which can't tell whether Debezium is running.");
     }
@@ -408,6 +410,7 @@ static void report_json(const struct compare *compare, int code)
     json_list(&compare->others);
     if (diff->is_mysql) {
         printf(",\"replica\":%s", diff->source.is_replica ? "true" : "false");
+        json_member("log_statements", diff->log_statements.at);
     }
     puts("}");
 }

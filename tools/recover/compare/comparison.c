@@ -108,6 +108,17 @@ static void comparison_leave_out(struct comparison *comparison, const struct col
     }
 }
 
+/* output.table.types calls the field a time. The job then writes an ISO time into the text column,
+ * where the source has a number or another spelling. A key keeps the record's text. */
+static bool pair_is_given_time(const struct table_def *def, const struct column_pair *pair)
+{
+    const struct field_type *given = field_type_member(field_map_types(def->map), pair->copy->name);
+
+    return given != NULL && given->kind >= FIELD_DATE && given->kind <= FIELD_DURATION &&
+           pair->copy->kind == COLUMN_TEXT &&
+           !table_key_has(table_def_primary(def), (size_t)(pair->copy - def->columns));
+}
+
 static void comparison_add(struct comparison *comparison, const struct column *source)
 {
     const struct comparison_facts *facts = &comparison->facts;
@@ -135,6 +146,8 @@ static void comparison_add(struct comparison *comparison, const struct column *s
                (pair.copy == comparison->deleted ||
                 (pair.copy->source != FROM_FIELD && pair.copy->source != FROM_DELETED))) {
         why = "the job fills it from the record";
+    } else if (why == NULL && pair_is_given_time(def, &pair)) {
+        why = "output.table.types converts it";
     }
     if (why != NULL) {
         comparison_leave_out(comparison, &pair, why);

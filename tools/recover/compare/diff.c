@@ -45,6 +45,7 @@ static void diff_reset(struct diff *diff)
     }
     free(diff->tables);
     source_topics_deinit(&diff->source_topics);
+    buffer_deinit(&diff->log_statements);
     diff_file_close(diff->candidates);
     diff->tables = NULL;
     diff->count = 0;

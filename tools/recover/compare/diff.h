@@ -82,6 +82,7 @@ struct diff_table {
 struct diff_options {
     bool is_for_repair;  /* ERR_DECISION: the source must not be repaired from */
     bool deletes;        /* surplus rows are deleted */
+    bool undoes_deletes; /* rows are inserted even if the application may have deleted them */
     bool takes_any_name; /* the source's database needn't have the name that the events tell */
     bool needs_key;      /* tables without a key aren't compared */
     /* Returns when the standby has replayed all that the copy can have (V5, the standby). */
@@ -98,7 +99,8 @@ struct diff {
     bool is_mysql;             /* the source is MySQL or MariaDB */
     struct diff_table *tables; /* by topic */
     size_t count;
-    struct server_facts source; /* as diff_ask_source has last found it */
+    struct server_facts source;   /* as diff_ask_source has last found it */
+    struct buffer log_statements; /* that make MySQL's binary log complete for Debezium */
     /* The caller sets these before the second look. An event has proved that Debezium has sent all
      * changes from before the first one (V9, the proof). */
     bool is_caught_up;

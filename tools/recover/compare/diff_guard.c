@@ -21,6 +21,12 @@
 
 enum { SMALL_LOSS_ROWS = 100 };
 
+/* TRUNCATE counts no delete, but it gives the table a new file and resets n_live_tup. */
+static const char SHRUNK_TABLES_SQL[] =
+    "SELECT relname FROM pg_stat_user_tables "
+    "WHERE :id::oid IN (relid, pg_partition_root(relid)::oid) "
+    "AND (n_tup_del > 0 OR n_tup_ins > n_live_tup AND pg_relation_filenode(relid) <> relid)";
+
 /* Adds the names that the query gives for the copy's table. */
 static bool guard_ask_names(struct diff *diff, const struct diff_table *table, const char *query,
                             struct strlist *names, struct err *err)
@@ -63,6 +69,24 @@ static bool guard_find_newer_row(struct diff_guard *guard, struct diff *diff,
             guard_ask_names(diff, table, UNIQUE_COLUMNS_SQL, &guard->unique_columns, err));
 }
 
+/* V13, the stopped job. A deleted row leaves no xmin, and the statistics don't tell who has deleted
+ * it. So a missing row is safe to insert only if the table has never lost one. */
+static bool guard_find_deletes(struct diff_guard *guard, struct diff *diff,
+                               const struct diff_table *table, struct err *err)
+{
+    struct strlist shrunk = {0};
+    bool ok = guard_ask_names(diff, table, SHRUNK_TABLES_SQL, &shrunk, err);
+
+    if (shrunk.count > 0) {
+        guard->insert_refusal =
+            "the table has had deletes. If the application has moved to the copy, a repair would "
+            "bring back rows that it has deleted. If it still uses the server in source.database, "
+            "repair this table once with --force";
+    }
+    strlist_deinit(&shrunk);
+    return ok;
+}
+
 bool diff_guard_init(struct diff_guard *guard, struct diff *diff, const struct diff_table *table,
                      struct err *err)
 {
@@ -74,6 +98,10 @@ bool diff_guard_init(struct diff_guard *guard, struct diff *diff, const struct d
         return true;
     }
     guard->insert_refusal = table->comparison.insert_refusal;
+    if (diff->is_mysql && !diff->options.undoes_deletes && guard->insert_refusal == NULL &&
+        !guard_find_deletes(guard, diff, table, err)) {
+        return false;
+    }
     ok = (diff->highest_xid == 0 || guard_find_newer_row(guard, diff, table, err)) &&
          (!diff->options.deletes || guard_ask_names(diff, table, FILLING_JOBS_SQL, &jobs, err));
     for (size_t i = 0; guard->other_job == NULL && i < jobs.count; i++) {
@@ -152,7 +180,7 @@ void diff_guard_finish(const struct diff_guard *guard, const struct diff *diff,
         err_set(&table->err, ERR_DECISION, 0,
                 "not repaired, since no event shows that Debezium reads %s. Check that "
                 "source.database is no staging server. If it is right, repair with --force, "
-                "which also allows mass deletes",
+                "which also allows mass deletes, and brings back rows that the copy has deleted",
                 diff->source.name);
     } else if (lost > SMALL_LOSS_ROWS && lost > kept && !diff->is_right_source) {
         guard_withhold_all(table);

@@ -174,7 +174,7 @@ MUST_CHECK bool diff_find_newer_row(struct diff *diff, const struct diff_table *
 
 /* Zero allows all rows. */
 struct diff_guard {
-    const char *insert_refusal; /* the comparison's, for a repair */
+    const char *insert_refusal; /* why a repair must not insert; NULL = it may */
     bool has_newer_row;
     struct strlist unique_columns; /* the copy's, if there is a newer row */
     char *other_job;               /* that fills the table, quoted for SQL; NULL = none */

@@ -5,6 +5,7 @@
  * warns of each broken view. */
 #include "recover/compare/diff_internal.h"
 
+#include "base/count.h"
 #include "base/hash.h"
 #include "base/strbuf.h"
 #include "base/text.h"
@@ -110,22 +111,65 @@ bool diff_mysql_run(struct diff *diff, char *sql, struct err *err)
 }
 
 /* A replica needn't be read-only, and a primary may be, to stop the writes. Only a privileged user
- * learns which it is; MariaDB tells others of a replica that runs. True: it is a replica, or may
- * well be one. */
-static bool my_source_ask_replica(struct diff *diff)
+ * learns which it is; MariaDB tells others of a replica that runs. A stopped channel counts, too:
+ * a promoted primary that has kept its channel looks like a replica that is behind. */
+static bool my_source_check_replica(struct diff *diff, struct err *err)
 {
     static const char RUNNING_SQL[] =
         "SHOW GLOBAL STATUS WHERE variable_name = 'Slaves_running' AND value <> '0'";
-    const bool is_mariadb = mysql_client_is_mariadb(diff->mysql);
+    const struct mysql_client *client = diff->mysql;
+    const bool is_mariadb = mysql_client_is_mariadb(client);
     struct err denied;
     const bool is_known = diff_mysql_run(
         diff, mem_text(is_mariadb ? "SHOW ALL SLAVES STATUS" : "SHOW REPLICA STATUS"), &denied);
     const bool has_primary =
         (is_known || (is_mariadb && diff_mysql_run(diff, mem_text(RUNNING_SQL), &denied))) &&
-        mysql_client_row_count(diff->mysql) > 0;
+        mysql_client_row_count(client) > 0;
+    char *channel;
 
     diff->source.is_replica |= has_primary;
-    return is_known ? has_primary : diff->source.is_replica;
+    if (!diff->options.is_for_repair || !(is_known ? has_primary : diff->source.is_replica)) {
+        return true;
+    }
+    if (!is_known) {
+        return err_set(err, ERR_DECISION, 0,
+                       "source.database is a replica or read-only, %s, so its rows may be older "
+                       "than the copy's. Name the primary for a repair. If this is the primary, "
+                       "grant the user %s, so that it can show that",
+                       mysql_client_name(client),
+                       is_mariadb ? "SLAVE MONITOR" : "REPLICATION CLIENT");
+    }
+    channel = is_mariadb ? strbuf_quote(mysql_client_text(client, 0, 0), '\'') : mem_text("");
+    err_set(err, ERR_DECISION, 0,
+            "source.database has a replication channel, %s, so its rows may be older than the "
+            "copy's. Name the primary for a repair. If this server has become the primary, remove "
+            "its old channel: RESET REPLICA %s%sALL",
+            mysql_client_name(client), channel, is_mariadb ? " " : "");
+    free(channel);
+    return false;
+}
+
+/* With other values, Debezium skips events or gets only a part of a row. The rows can be compared
+ * and repaired all the same. A variable that the server lacks does no harm. */
+static bool my_source_check_log(struct diff *diff, struct err *err)
+{
+    static const char *const NEEDED[][2] = {{"binlog_format", "ROW"},
+                                            {"binlog_row_image", "FULL"},
+                                            {"binlog_row_value_options", ""},
+                                            {"log_bin_compress", "OFF"}};
+
+    for (size_t i = 0; i < COUNT(NEEDED); i++) {
+        if (!diff_mysql_run(diff, mem_print("SHOW GLOBAL VARIABLES LIKE '%s'", NEEDED[i][0]),
+                            err)) {
+            return diff_fail(diff, IN_SOURCE, err);
+        }
+        if (mysql_client_row_count(diff->mysql) == 1 &&
+            strcmp(mysql_client_text(diff->mysql, 0, 1), NEEDED[i][1]) != 0) {
+            strbuf_list(&diff->log_statements, " ", "SET GLOBAL %s = '%s';", NEEDED[i][0],
+                        NEEDED[i][1]);
+        }
+    }
+    return true;
 }
 
 bool diff_source_has_event(struct diff *diff, const char *file, int64_t position, int64_t server_id)
@@ -232,17 +276,9 @@ static bool my_source_finish_list(struct diff *diff, const struct server_facts *
                                   struct err *err)
 {
     struct strlist databases = my_source_databases(diff);
-    bool ok = true;
+    bool ok = my_source_check_replica(diff, err) && my_source_check_log(diff, err);
 
     (void)copy;
-    if (my_source_ask_replica(diff) && diff->options.is_for_repair) {
-        ok = err_set(err, ERR_DECISION, 0,
-                     "source.database is a replica or read-only, %s, so its rows may be older "
-                     "than the copy's. Name the primary for a repair. If this is the primary, "
-                     "grant the user %s, so that it can show that",
-                     mysql_client_name(diff->mysql),
-                     mysql_client_is_mariadb(diff->mysql) ? "SLAVE MONITOR" : "REPLICATION CLIENT");
-    }
     for (size_t i = 0; ok && i < diff->count; i++) {
         struct diff_table *table = &diff->tables[i];
         const struct source_table *events = table->source_table;
@@ -267,7 +303,7 @@ static bool my_source_finish_list(struct diff *diff, const struct server_facts *
     return ok;
 }
 
-enum { SHOWN_NAME, SHOWN_TYPE, SHOWN_COLLATION, SHOWN_NULL };
+enum { SHOWN_NAME, SHOWN_TYPE, SHOWN_COLLATION, SHOWN_NULL, SHOWN_KEY, SHOWN_DEFAULT };
 
 static bool my_table_ask_columns(struct diff *diff, const char *sql_name, struct err *err)
 {
@@ -284,10 +320,12 @@ static bool my_source_describe(struct diff *diff, struct diff_table *table, stru
         return false;
     }
     for (int row = 0; row < mysql_client_row_count(client); row++) {
+        bool is_required = strcmp(mysql_client_text(client, row, SHOWN_NULL), "NO") == 0;
+
         mysql_table_add_column(&table->mysql, mysql_client_text(client, row, SHOWN_NAME),
                                mysql_client_text(client, row, SHOWN_TYPE),
                                mysql_client_text(client, row, SHOWN_COLLATION),
-                               strcmp(mysql_client_text(client, row, SHOWN_NULL), "NO") == 0);
+                               is_required ? mysql_client_text(client, row, SHOWN_DEFAULT) : NULL);
     }
     strbuf_add(&sql, "SELECT index_name, column_name, "
                      "if(sub_part IS NULL AND index_type <> 'HASH', `collation`, NULL) "

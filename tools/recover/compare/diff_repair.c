@@ -29,6 +29,7 @@ struct repair_txn {
     struct diff *diff;
     struct diff_table *table;
     struct lookup *lookup;
+    struct repair_position position;
     int64_t locked_ms; /* when the lock was got */
 
     /* What it has done. This counts only after the COMMIT. */
@@ -66,7 +67,7 @@ static bool repair_txn_write_rows(struct repair_txn *txn, enum repair_op op, siz
                            "the servers are too slow to write a row within two seconds");
         }
         size = size < count - done ? size : count - done;
-        if (repair_write(&copy, op, &txn->rows[done], size, &why)) {
+        if (repair_write(&copy, txn->position, op, &txn->rows[done], size, &why)) {
             for (size_t end = done + size; done < end; done++) {
                 txn->written[lookup_kind(txn->lookup, txn->indexes[done])]++;
             }
@@ -315,8 +316,19 @@ static bool repair_txn_try(struct repair_txn *txn, struct candidate_list *list, 
     return true;
 }
 
-static bool table_repair(struct diff *diff, struct diff_table *table, FILE *refused,
-                         struct err *err)
+/* Only a topic with one partition tells a row's partition. */
+static struct repair_position table_position(const struct diff_table *table,
+                                             const struct shared_offsets *offsets)
+{
+    const struct shared_offset *first = shared_offsets_find(offsets, table->topic, 0);
+    bool is_known = first != NULL && shared_offsets_find(offsets, table->topic, 1) == NULL;
+
+    return (struct repair_position){.topic = table->topic,
+                                    .offset = is_known ? first->next_offset - 1 : -1};
+}
+
+static bool table_repair(struct diff *diff, struct diff_table *table,
+                         const struct shared_offsets *offsets, FILE *refused, struct err *err)
 {
     struct repair_txn *txn = mem_zero(sizeof(*txn));
     struct candidate_list list = table->candidates;
@@ -326,6 +338,7 @@ static bool table_repair(struct diff *diff, struct diff_table *table, FILE *refu
 
     txn->diff = diff;
     txn->table = table;
+    txn->position = table_position(table, offsets);
     txn->lookup = mem_zero(sizeof(*txn->lookup));
     table->candidates = (struct candidate_list){0};
     table->refused = 0;
@@ -345,8 +358,9 @@ static bool table_repair(struct diff *diff, struct diff_table *table, FILE *refu
 
 bool diff_repair(struct diff *diff, struct err *err)
 {
+    struct shared_offsets offsets = {0};
     bool has_written = true;
-    bool ok = true;
+    bool ok = diff_ask_offsets(diff, &offsets, err);
 
     for (int pass = 0; ok && has_written && pass < PASSES_MAX; pass++) {
         FILE *refused = NULL;
@@ -358,7 +372,7 @@ bool diff_repair(struct diff *diff, struct err *err)
             int64_t before = diff_total(table->written);
 
             if (table->candidates.count > 0 && table->refusal == NULL) {
-                ok = table_repair(diff, table, refused, &table->err) ||
+                ok = table_repair(diff, table, &offsets, refused, &table->err) ||
                      diff_give_up(diff, table, err);
                 has_written |= diff_total(table->written) > before;
             }
@@ -366,5 +380,6 @@ bool diff_repair(struct diff *diff, struct err *err)
         diff_file_close(diff->candidates);
         diff->candidates = refused;
     }
+    shared_offsets_deinit(&offsets);
     return ok;
 }

@@ -71,6 +71,15 @@ static const char SORTED[] =
 #define WKB_CENTER       WKB("'0101000000'", "center(@)::text")
 #define FIRST_POINT      "substring(@::text, '[(][^()]*[)]')"
 
+/* The way back, from a point's well-known binary. SQL has no cast from bytes to a double. */
+static const char WKB_TO_POINT[] =
+    "(SELECT point(xy[1], xy[2])::text FROM (SELECT array_agg(sign(bits | 1)::float8 * "
+    "((bits & 4503599627370495) + (least(exponent, 1) << 52)) * "
+    "2::float8 ^ (greatest(exponent, 1) - 1075) ORDER BY i) FROM unnest(ARRAY[6, 14]) i, "
+    "LATERAL (SELECT ('x' || regexp_replace(encode(substr(@, i, 8), 'hex'), repeat('(..)', 8), "
+    "$$\\8\\7\\6\\5\\4\\3\\2\\1$$))::bit(64)::bigint) number (bits), "
+    "LATERAL (SELECT (bits >> 52) & 2047) part (exponent) WHERE exponent < 2047) whole (xy))";
+
 /* A line and a circle come as objects. Java ends some numbers with zeros, which jsonb keeps. */
 static const char WITHOUT_ZEROS[] =
     "regexp_replace(@::text, '(?:[.]0|([.][0-9]*[1-9])0)([,}])', $$\\1\\2$$, 'g')";
@@ -402,6 +411,9 @@ static char *value_of(const struct column_pair *pair, struct forms forms)
     if (forms.copy == EXACT_REAL && pair->field == FIELD_FLOAT64) {
         pattern = "@::float8::text"; /* as Debezium sends a float(10,2) */
     }
+    if (pair->is_mysql && pair->copy->kind == COLUMN_POINT) {
+        pattern = WKB_TO_POINT;
+    }
     return form_of_column(pattern, pair->source, false);
 }
 
@@ -437,7 +449,8 @@ bool form_init(struct compared_column *compared, const struct column_pair *pair)
     }
     *compared = (struct compared_column){
         .columns = {pair->copy, source},
-        .value = is_converted && forms.source != DOCUMENT && forms.copy != EXACT_REAL
+        .value = is_converted && forms.source != DOCUMENT && forms.copy != EXACT_REAL &&
+                         pair->copy->kind != COLUMN_POINT
                      ? form_of_column(forms.source, source, source->is_list)
                      : value_of(pair, forms),
         .is_respelled = is_converted && forms.copy != PLAIN,
@@ -449,6 +462,12 @@ bool form_init(struct compared_column *compared, const struct column_pair *pair)
         char *pattern =
             pattern_fill(is_sorted ? SORTED : outer, side == IN_COPY ? forms.copy : forms.source);
 
+        if (pair->is_mysql && side == IN_COPY && pair->copy->kind == COLUMN_REAL) {
+            char *signed_zero = pattern;
+
+            pattern = pattern_fill(signed_zero, "(@ + 0::real)"); /* -0 is 0, as in mysql_select */
+            free(signed_zero);
+        }
         compared->forms[side] = form_of_column(pattern, compared->columns[side],
                                                source->is_list && !compared->is_plain);
         free(pattern);

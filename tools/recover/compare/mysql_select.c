@@ -30,7 +30,7 @@ static void select_add_value(const struct mysql_column *column, struct buffer *s
 {
     if (column->kind == MYSQL_BITS) {
         strbuf_add(sql, "lpad(bin(t.%s + 0), %d, '0')", column->sql_name, column->size);
-    } else { /* a float's own text has only six digits */
+    } else { /* a float's own text has only six digits. The sum also turns -0 into 0 */
         strbuf_add(sql, "t.%s%s", column->sql_name, column->kind == MYSQL_FLOAT ? " + 0e0" : "");
     }
 }

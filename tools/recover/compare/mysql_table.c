@@ -39,6 +39,7 @@ void mysql_table_deinit(struct mysql_table *table)
         free(table->columns[i].sql_name);
         free(table->columns[i].type);
         free(table->columns[i].charset);
+        free(table->columns[i].required_default);
         for (int at = 0; table->columns[i].labels != NULL && at <= table->columns[i].size; at++) {
             free(table->columns[i].labels[at]);
         }
@@ -91,14 +92,14 @@ static void column_read_type(struct mysql_column *column, const char *type)
 }
 
 void mysql_table_add_column(struct mysql_table *table, const char *name, const char *type,
-                            const char *collation, bool is_required)
+                            const char *collation, const char *required_default)
 {
     table->columns = mem_grow(table->columns, table->count + 1, sizeof(*table->columns));
     table->columns[table->count] = (struct mysql_column){
         .name = mem_text(name),
         .sql_name = strbuf_quote(name, '`'),
         .charset = mem_print("%.*s", (int)strcspn(collation, "_"), collation),
-        .is_required = is_required,
+        .required_default = required_default == NULL ? NULL : mem_text(required_default),
     };
     column_read_type(&table->columns[table->count++], type);
 }
@@ -162,7 +163,7 @@ struct table_def *mysql_table_define(struct mysql_table *table, const char *sql_
         json_put_string(&json, column->name, strlen(column->name));
         strbuf_add(&json, ",\"type\":");
         json_put_string(&json, column->type, strlen(column->type));
-        strbuf_add(&json, ",\"required\":%s}", column->is_required ? "true" : "false");
+        strbuf_add(&json, ",\"required\":%s}", column->required_default != NULL ? "true" : "false");
     }
     strbuf_add(&json, "]}");
     def = table_def_new(json.at);

@@ -35,9 +35,9 @@ struct mysql_column {
     char *type;    /* PostgreSQL's */
     char *charset; /* "" = it has none */
     enum mysql_kind kind;
-    int size; /* the count of its bits, or of an enum's labels */
-    bool is_required;
-    char **labels; /* NULL, or by their numbers: those of mysql_select_note_label */
+    int size;               /* the count of its bits, or of an enum's labels */
+    char *required_default; /* as SHOW COLUMNS has it; "" = none; NULL = the column may be null */
+    char **labels;          /* NULL, or by their numbers: those of mysql_select_note_label */
 };
 
 enum { MYSQL_KEY_PARTS_MAX = 32 };
@@ -61,9 +61,9 @@ struct mysql_table {
 
 void mysql_table_deinit(struct mysql_table *table);
 
-/* `type`: as SHOW COLUMNS has it. */
+/* `type`: as SHOW COLUMNS has it. `required_default`: as in struct mysql_column. */
 void mysql_table_add_column(struct mysql_table *table, const char *name, const char *type,
-                            const char *collation, bool is_required);
+                            const char *collation, const char *required_default);
 
 /* Key by key. `order`: 'A' or 'D' if the index is sorted by the column's whole value. */
 void mysql_table_add_key_part(struct mysql_table *table, const char *key_name, const char *column,

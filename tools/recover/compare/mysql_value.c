@@ -6,6 +6,7 @@
 #include "base/strbuf.h"
 
 #include <arpa/inet.h>
+#include <ctype.h>
 #include <inttypes.h>
 
 enum { BYTEA_OID = 17, TEXT_OID = 25, SRID_SIZE = 4 };
@@ -39,6 +40,20 @@ bool mysql_value_is_zero_date(const struct mysql_column *column, const char *val
            size >= strlen(EPOCH) &&
            (memcmp(value, "0000", 4) == 0 || memcmp(value + 5, "00", 2) == 0 ||
             memcmp(value + 8, "00", 2) == 0);
+}
+
+/* What Debezium sends for a zero date: null if it may, else a constant default, else 1970. */
+static const char *column_for_zero_date(const struct mysql_column *column)
+{
+    const char *fallback = column->required_default;
+
+    if (fallback == NULL) {
+        return NULL;
+    }
+    return isdigit((unsigned char)fallback[0]) &&
+                   !mysql_value_is_zero_date(column, fallback, strlen(fallback))
+               ? fallback
+               : EPOCH;
 }
 
 static void values_put_replaced(const struct mysql_values *values, const char *text, size_t size)
@@ -102,8 +117,8 @@ void mysql_values_add(const struct mysql_values *values, const char *value, size
     buffer_put(array, &length, sizeof(length));
     if (value != NULL && mysql_value_is_zero_date(column, value, size)) {
         values->losses->zero_dates++;
-        value = column->is_required ? EPOCH : NULL; /* as Debezium sends it */
-        size = strlen(EPOCH);
+        value = column_for_zero_date(column);
+        size = value == NULL ? 0 : strlen(value);
     }
     if (value == NULL) {
         return;

@@ -41,7 +41,7 @@ MUST_CHECK bool relations_ask(struct postgres *postgres, char *const *names, siz
 /* All names are without quotes. */
 struct other_tables {
     struct strlist schemas, names; /* an item in both for each table */
-    struct strlist *ordinary; /* those that are neither partitioned nor unlogged, as SCHEMA.TABLE */
+    struct strlist *ordinary;      /* those that aren't partitioned, as SCHEMA.TABLE */
 };
 
 void other_tables_deinit(struct other_tables *others); /* leaves `ordinary` alone */

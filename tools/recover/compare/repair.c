@@ -2,6 +2,9 @@
 
 #include "base/strbuf.h"
 
+#include <inttypes.h>
+#include <strings.h>
+
 /* Readers never wait for this lock. Once it is held, we wait only briefly for others: a foreign key
  * may need a row that the job has locked while the job waits for us. So we give way long before the
  * server would end one of the two as a deadlock. */
@@ -89,7 +92,42 @@ static void repair_add_update(struct buffer *sql, const struct side_scan *copy,
     buffer_deinit(&list);
 }
 
-static void repair_add_insert(struct buffer *sql, const struct side_scan *copy)
+/* Several new rows have one position, so a unique column can't take it. Nor does the version: the
+ * server's clock may be ahead of the next event's timestamp, and the job would drop that event. */
+static void repair_add_position(struct buffer *names, struct buffer *values,
+                                const struct comparison_facts *facts,
+                                struct repair_position position)
+{
+    const struct table_def *def = facts->defs[IN_COPY];
+    const char *version = facts->config->table.version;
+    const enum column_source last = position.offset < 0 ? FROM_TOPIC : FROM_TIMESTAMP;
+
+    for (enum column_source source = FROM_TOPIC; source <= last; source++) {
+        const struct column *column = def->parts[source];
+        bool is_written =
+            column != NULL && (version == NULL || strcasecmp(version, column->name) != 0);
+
+        for (size_t i = 0; is_written && i < def->key_count; i++) {
+            is_written = !table_key_has(&def->keys[i], (size_t)(column - def->columns));
+        }
+        if (!is_written) {
+            continue;
+        }
+        strbuf_list(names, ", ", "%s", column->sql_name);
+        if (source == FROM_TOPIC) { /* a topic's name has nothing to escape */
+            strbuf_list(values, ", ", "'%s'::%s", position.topic, column->cast);
+        } else if (source != FROM_TIMESTAMP) {
+            strbuf_list(values, ", ", "%" PRId64, source == FROM_OFFSET ? position.offset : 0);
+        } else if (column->kind == COLUMN_TIMESTAMP || column->kind == COLUMN_INSTANT) {
+            strbuf_list(values, ", ", "now()");
+        } else {
+            strbuf_list(values, ", ", "(extract(epoch FROM now()) * 1000)::bigint");
+        }
+    }
+}
+
+static void repair_add_insert(struct buffer *sql, const struct side_scan *copy,
+                              struct repair_position position)
 {
     const struct comparison *comparison = copy->comparison;
     struct buffer names = {0};
@@ -107,6 +145,7 @@ static void repair_add_insert(struct buffer *sql, const struct side_scan *copy)
         strbuf_list(&names, ", ", "%s", comparison->deleted->sql_name);
         strbuf_list(&values, ", ", "%s", repair_flag(comparison->deleted, false));
     }
+    repair_add_position(&names, &values, &comparison->facts, position);
     strbuf_add(sql, "INSERT INTO %s AS t (%s) OVERRIDING SYSTEM VALUE SELECT %s",
                comparison->facts.defs[IN_COPY]->name, strbuf_text(&names), strbuf_text(&values));
     buffer_deinit(&names);
@@ -114,8 +153,8 @@ static void repair_add_insert(struct buffer *sql, const struct side_scan *copy)
 }
 
 /* It answers with the number of rows, and the sum of the hashes of what they have now. */
-static char *repair_statement(const struct side_scan *copy, enum repair_op op,
-                              const struct repair_row *rows, size_t count)
+static char *repair_statement(const struct side_scan *copy, struct repair_position position,
+                              enum repair_op op, const struct repair_row *rows, size_t count)
 {
     const struct column *deleted = copy->comparison->deleted;
     char *table = side_scan_table(copy);
@@ -123,7 +162,7 @@ static char *repair_statement(const struct side_scan *copy, enum repair_op op,
 
     strbuf_add(&sql, "SAVEPOINT repair; WITH written (hash) AS (");
     if (op == REPAIR_INSERT) {
-        repair_add_insert(&sql, copy);
+        repair_add_insert(&sql, copy, position);
     } else if (op == REPAIR_UPDATE) {
         strbuf_add(&sql, "UPDATE %s t SET ", table);
         repair_add_update(&sql, copy, rows, count);
@@ -183,12 +222,12 @@ static void repair_hide_values(const struct postgres *postgres, struct err *err)
     }
 }
 
-bool repair_write(const struct side_scan *copy, enum repair_op op, const struct repair_row *rows,
-                  size_t count, struct err *err)
+bool repair_write(const struct side_scan *copy, struct repair_position position, enum repair_op op,
+                  const struct repair_row *rows, size_t count, struct err *err)
 {
     struct postgres *postgres = copy->postgres;
 
-    if (postgres_run(postgres, repair_statement(copy, op, rows, count), err)) {
+    if (postgres_run(postgres, repair_statement(copy, position, op, rows, count), err)) {
         if (postgres_number(postgres, 0, 0) == (int64_t)count &&
             side_scan_number(postgres_text(postgres, 0, 1), NULL) ==
                 repair_sum(copy, op, rows, count)) {
