@@ -169,11 +169,11 @@ void diff_guard_finish(const struct diff_guard *guard, const struct diff *diff,
     if (table->refusal != NULL) {
         return;
     }
-    if (lost > SMALL_LOSS_ROWS && lost > kept && !diff->is_right_source && diff->is_mysql) {
+    if (lost > SMALL_LOSS_ROWS && lost > kept && !diff->is_right_source) {
         guard_withhold_all(table);
         err_set(&table->err, ERR_DECISION, 0,
-                "not repaired, since it would lose %" PRId64 " of its %" PRId64 " rows. If %s is "
-                "the right source, repair this table once with --force",
+                "not repaired, since it would lose %" PRId64 " of its %" PRId64 " rows. Check "
+                "source.database. If Debezium reads %s, repair this table once with --force",
                 lost, lost + kept, diff->source.name);
     } else if (diff->is_unproven_server && table->candidates.count > 0) {
         guard_withhold_all(table);
@@ -182,13 +182,6 @@ void diff_guard_finish(const struct diff_guard *guard, const struct diff *diff,
                 "source.database is no staging server. If it is right, repair with --force, "
                 "which also allows mass deletes, and brings back rows that the copy has deleted",
                 diff->source.name);
-    } else if (lost > SMALL_LOSS_ROWS && lost > kept && !diff->is_right_source) {
-        guard_withhold_all(table);
-        err_set(&table->err, ERR_DECISION, 0,
-                "not repaired, since it would lose %" PRId64 " of its %" PRId64 " rows, and no "
-                "event proves that Debezium reads %s. Check source.database. If it is right, "
-                "repair this table once with --force",
-                lost, lost + kept, postgres_name(diff->servers[IN_SOURCE]));
     } else if (lost > 0 && guard->other_job != NULL) {
         if (table->comparison.key_count == 0) {
             guard_withhold_all(table); /* a changed row would be there twice */

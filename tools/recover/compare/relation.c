@@ -24,6 +24,7 @@ bool server_facts_ask(struct postgres *postgres, struct server_facts *server_out
         .replay_ms = postgres_number(postgres, 0, REPLAY_MS),
     };
     snprintf(server_out->database, SERVER_TEXT_SIZE, "%s", postgres_text(postgres, 0, DATABASE));
+    snprintf(server_out->name, SERVER_TEXT_SIZE, "%s", postgres_name(postgres));
     snprintf(server_out->identity, SERVER_TEXT_SIZE, "%s", postgres_text(postgres, 0, IDENTITY));
     snprintf(server_out->probe, SERVER_TEXT_SIZE, "%s", postgres_text(postgres, 0, PROBE));
     snprintf(server_out->job_tables, SERVER_TEXT_SIZE, "%s",

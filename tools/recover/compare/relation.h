@@ -12,7 +12,7 @@ struct server_facts {
     char database[SERVER_TEXT_SIZE];
     char identity[SERVER_TEXT_SIZE]; /* the same only for the same database of the same server */
     char probe[SERVER_TEXT_SIZE];    /* the same for two servers that give texts the same hashes */
-    char name[SERVER_TEXT_SIZE];     /* of MySQL, for people */
+    char name[SERVER_TEXT_SIZE];     /* for people */
     bool is_standby;
     bool is_replica;      /* of MySQL, or it is read-only. Nothing tells how far it has got */
     bool has_active_slot; /* a logical one, of this database */
