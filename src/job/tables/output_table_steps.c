@@ -42,7 +42,8 @@ bool output_table_step(struct output_table *table)
         return false;
     }
     if (!table_run_take_some(table_run, STEP_RECORDS, &ignored) || table_run->needs_ddl ||
-        table_run->rekeyed != NULL || table_run->run->aside_count > 0) {
+        table_run->rekeyed != NULL || table_run->run->aside_count > 0 ||
+        targets_find_unplaced(table->targets) != NULL) {
         output_table_drop(table);
         return false;
     }

@@ -69,6 +69,18 @@ def test_a_next_batch_with_anything_unusual_has_its_effect_once(new_table, datab
     assert len(case.read("error")) == 2
 
 
+@BOTH_KINDS
+def test_a_field_without_a_column_stops_a_batch_whose_rows_were_made_ahead(new_table, database, settings):
+    case = new_table("n int", **{"batch.max.records": 10}, **settings)
+    database.run(SLOW)
+    case.feed(*[(None, {"n": n, **({"late": "x"} if n == 25 else {})}) for n in range(30)])
+    case.until_end(77)
+    assert "has no column for these fields: late" in case.service.log()
+    database.run("ALTER TABLE t ADD late text")
+    case.until_end()
+    assert database.rows("SELECT n, late FROM t ORDER BY n") == [(n, "x" if n == 25 else None) for n in range(30)]
+
+
 @contextlib.contextmanager
 def syncs_held(service):
     """strace holds the thread that syncs."""
