@@ -5,6 +5,7 @@
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>
+#include <string.h>
 
 #include <cmocka.h>
 
@@ -54,10 +55,28 @@ static void a_column_of_nearly_the_name_gets_a_rename_that_works(void **state)
          .rows = "1|2");
 }
 
+static void a_long_list_is_added_to_and_never_cut_off(void **state)
+{
+    char list[1200] = {0};
+
+    (void)state;
+    memset(list, 'y', sizeof(list) - 1);
+    PLAY("(a)", .settings.exclude = list, .records = {"- {'a':1,'b':2}"}, .rows = "",
+         .refused = "add to output.table.exclude: t.b");
+    PLAY("(x)", .settings.exclude = list, .records = {"- {'schema':'v1','payload':{'x':1}}"},
+         .rows = "", .refused = "add to output.table.exclude: t.schema");
+    PLAY("(id INT PRIMARY KEY, a)", .settings.include = list, .records = {"1 {'a':1}"}, .rows = "",
+         .refused = "add to output.table.include: t.id");
+}
+
 static void a_name_that_no_setting_can_have_makes_a_bad_record(void **state)
 {
     (void)state;
     PLAY("(a)", .records = {"- {'a':1}", "- {'a':2,'x,y':3}"}, .rows = "1",
+         .refused = "a name that no setting can have");
+    PLAY("(a)", .records = {"- {'a':2,'count(*)':3}"}, .rows = "",
+         .refused = "a name that no setting can have");
+    PLAY("(a)", .records = {"- {'a':2,'$.b':3}"}, .rows = "",
          .refused = "a name that no setting can have");
 }
 
@@ -77,6 +96,7 @@ int main(void)
         cmocka_unit_test(a_later_field_is_refused_and_the_earlier_batches_stay),
         cmocka_unit_test(a_field_that_is_not_lost_needs_no_column),
         cmocka_unit_test(a_column_of_nearly_the_name_gets_a_rename_that_works),
+        cmocka_unit_test(a_long_list_is_added_to_and_never_cut_off),
         cmocka_unit_test(a_name_that_no_setting_can_have_makes_a_bad_record),
         cmocka_unit_test(the_name_of_a_schema_is_a_field),
     };

@@ -18,6 +18,15 @@ bool mapping_is_set(const struct table_settings *settings)
            (settings->type_list != NULL && strchr(settings->type_list, ':') != NULL);
 }
 
+char *mapping_advice(const char *name, const char *old, size_t old_max, const char *entries)
+{
+    if (old == NULL) {
+        return mem_print("set: output.table.%s = %s", name, entries);
+    }
+    return strlen(old) > old_max ? mem_print("add to output.table.%s: %s", name, entries)
+                                 : mem_print("set: output.table.%s = %s, %s", name, old, entries);
+}
+
 /* ---- names ---- */
 
 bool mapping_has_one_table(const struct config *config)

@@ -412,18 +412,19 @@ static bool field_map_refuse_mixing(const struct field_map *map, const struct ma
                                     struct err *err)
 {
     const struct mapped_field *rival = field_map_rival(map, field, NULL);
-    const char *old = map->config->table.rename;
     struct buffer line = {0};
+    char *advice;
 
-    strbuf_add(&line, "%s", old != NULL ? old : "");
     if (rival != NULL && !rival->is_in_rename) {
         strbuf_list(&line, ", ", "%s:%s", rival->name, rival->column_name);
     }
     strbuf_list(&line, ", ", "%s:%s", field->name, field->column_name);
+    advice = mapping_advice("rename", map->config->table.rename, ERR_TEXT_MAX / 2, line.at);
     err_set(err, ERR_DECISION, 0,
             "%s: the mapping mixes the field %.100s with another one in the column %s. Rename it "
-            "to another column, or if both mean the same, set: output.table.rename = %s",
-            map->def->name, field->name, field->column_name, strbuf_text(&line));
+            "to another column, or if both mean the same, %s",
+            map->def->name, field->name, field->column_name, advice);
+    free(advice);
     buffer_deinit(&line);
     return err_about(err, map->scope.topic);
 }

@@ -184,12 +184,11 @@ static bool refuse_surplus_field(struct row_builder *builder, const char *field)
     const struct table_def *def = builder->def;
     const struct table_key *key = builder->row->key;
     const struct column *added = table_def_field_column(def, field, strlen(field), 0);
-    const char *named = builder->source->settings->key_fields;
     struct buffer columns = {0};
     struct buffer fields = {0};
     struct buffer line = {0};
+    char *advice;
 
-    strbuf_add(&fields, "%s", named != NULL ? named : "");
     for (size_t i = 0; i < key->count; i++) {
         const struct column *column = &def->columns[key->columns[i]];
         yyjson_val *name = row_part_name(def, &builder->change->key, column);
@@ -206,12 +205,14 @@ static bool refuse_surplus_field(struct row_builder *builder, const char *field)
                    def->postgres.primary_table, constraint, columns.at, added->sql_name);
         free(constraint);
     }
+    advice = mapping_advice("key.fields", builder->source->settings->key_fields, ROW_FAULT_SIZE / 8,
+                            strbuf_text(&fields));
     row_refuse_table(builder->row,
                      "%s: a record's key has the field %.63s, which the table's key lacks, so "
                      "different keys would share one row. %s. If they shall share it, set "
-                     "output.table.key = key and output.table.key.fields = %s%s",
-                     def->name, field, surplus_advice(builder, field), fields.at,
-                     strbuf_text(&line));
+                     "output.table.key = key, and %s%s",
+                     def->name, field, surplus_advice(builder, field), advice, strbuf_text(&line));
+    free(advice);
     buffer_deinit(&columns);
     buffer_deinit(&fields);
     buffer_deinit(&line);

@@ -19,7 +19,8 @@ enum {
     NAME_BYTES_MAX = 300,
     SHOWN_BYTES_MAX = 300, /* of the names that a message begins with */
     STATEMENT_BYTES_MAX = 600,
-    LINE_BYTES_MAX = 1600, /* further entries are left to the next refusal */
+    OLD_BYTES_MAX = 500,   /* of a setting that a message repeats */
+    LINE_BYTES_MAX = 1100, /* of new entries: further ones are left to the next refusal */
 };
 
 void unplaced_fields_deinit(struct unplaced_fields *fields)
@@ -64,12 +65,13 @@ static bool name_fits_entry(yyjson_val *name)
 
     text_trim(&begin, &end);
     for (size_t i = 0; i < size; i++) {
-        if ((unsigned char)text[i] < ' ' || text[i] == ',') {
+        if ((unsigned char)text[i] < ' ' || strchr(",*\\", text[i]) != NULL) {
             return false;
         }
     }
     return size > 0 && size <= NAME_BYTES_MAX && (size_t)(end - begin) == size &&
-           text_valid(text, size) == size && strstr(text, "${") == NULL;
+           text_valid(text, size) == size && strstr(text, "${") == NULL &&
+           strstr(text, "$.") == NULL;
 }
 
 /* A column that has nearly the field's name, and no field of its own; NULL = there is none. */
@@ -140,15 +142,19 @@ static bool target_check_included(const struct targets *targets, const struct ta
             const struct column *column = &def->columns[i];
             yyjson_val *name = row_part_name(def, &change->key, column);
             char *entry;
+            char *line;
 
             name = name != NULL ? name : row_part_name(def, &change->row, column);
             entry = entry_of_field(targets, change,
                                    name != NULL ? change_json_name(name) : column->name);
+            line = mapping_advice("include", targets->config->table.include, ROW_FAULT_SIZE / 4,
+                                  entry);
             row_refuse_table(row,
                              "output.table.include names no column of %s, so that table would get "
                              "only its key. Add its fields as TABLE.FIELD. If the key is enough, "
-                             "set: output.table.include = %s, %s",
-                             def->name, targets->config->table.include, entry);
+                             "%s",
+                             def->name, line);
+            free(line);
             free(entry);
             return false;
         }
@@ -161,19 +167,21 @@ static bool target_check_schema_field(const struct targets *targets, const struc
                                       struct change *change, struct row *row)
 {
     const struct table_settings *settings = &targets->config->table;
-    const char *old = settings->exclude != NULL ? settings->exclude : "";
     char *entry;
+    char *line;
 
     if (table_takes_member(def, settings, change, "schema") ||
         field_map_excludes(def->map, "schema")) {
         return true;
     }
     entry = entry_of_field(targets, change, "schema");
+    line = mapping_advice("exclude", settings->exclude, ROW_FAULT_SIZE / 4, entry);
     row_refuse_table(row,
                      "%s has no column for the field schema: of a value with only schema and "
                      "payload, the payload is the row. To keep the whole value, add a column "
-                     "kafka_value. To leave the field out, set: output.table.exclude = %s%s%s",
-                     def->name, old, old[0] != '\0' ? ", " : "", entry);
+                     "kafka_value. To leave the field out, %s",
+                     def->name, line);
+    free(line);
     free(entry);
     return false;
 }
@@ -235,12 +243,10 @@ static void advice_add_line(struct buffer *advice, const struct targets *targets
                             const struct target *first, bool is_rename)
 {
     const struct table_settings *settings = &targets->config->table;
-    const char *name = is_rename ? "rename" : "exclude";
     const char *old = is_rename ? settings->rename : settings->exclude;
-    const bool is_long = old != NULL && strlen(old) > LINE_BYTES_MAX / 2;
     struct buffer line = {0};
+    char *text;
 
-    strbuf_add(&line, "%s", old == NULL || is_long ? "" : old);
     for (size_t t = first->index; t < targets->count; t++) {
         const struct unplaced_fields *fields = &targets->items[t]->unplaced;
         const struct strlist *entries = is_rename ? &fields->renames : &fields->excludes;
@@ -251,11 +257,9 @@ static void advice_add_line(struct buffer *advice, const struct targets *targets
             }
         }
     }
-    if (is_long) {
-        strbuf_add(advice, "add to output.table.%s: %s", name, strbuf_text(&line));
-    } else {
-        strbuf_add(advice, "set: output.table.%s = %s", name, strbuf_text(&line));
-    }
+    text = mapping_advice(is_rename ? "rename" : "exclude", old, OLD_BYTES_MAX, strbuf_text(&line));
+    strbuf_add(advice, "%s", text);
+    free(text);
     buffer_deinit(&line);
 }
 
