@@ -179,18 +179,40 @@ static bool postgres_check_address(const struct postgres *postgres, struct err *
     return true;
 }
 
+/* Of several `options`, libpq takes the last one. But messages advise one at a time, and each must
+ * count. So the result ends with one that has them all. The caller frees it. */
+static char *address_join_options(const char *address)
+{
+    static const char NAME[] = "options=";
+    struct buffer all = {0};
+    size_t count = 0;
+    char *joined;
+
+    for (const char *at = address; (at = strpbrk(at, "?&")) != NULL;) {
+        if (strncmp(++at, NAME, strlen(NAME)) == 0) {
+            at += strlen(NAME);
+            strbuf_list(&all, "%20", "%.*s", (int)strcspn(at, "&"), at);
+            count++;
+        }
+    }
+    joined = count > 1 ? mem_print("%s&%s%s", address, NAME, strbuf_text(&all)) : mem_text(address);
+    buffer_deinit(&all);
+    return joined;
+}
+
 /* libpq expands the address (dbname) in order: it overrides the settings before it, and those after
  * it override the address unless they are empty. */
 static PGconn *postgres_start(const struct postgres *postgres, const struct servers *servers)
 {
     const struct config *config = postgres->config;
+    char *address = address_join_options(postgres_address(postgres));
     const char *const settings[][2] = {
         {"fallback_application_name", postgres->application_name},
         {"keepalives_idle", "10"},
         {"keepalives_interval", "5"},
         {"tcp_user_timeout", "30000"},
         {"target_session_attrs", postgres->is_source ? "any" : "read-write"},
-        {"dbname", postgres_address(postgres)},
+        {"dbname", address},
         {"password", postgres->is_source ? config->source_password : config->database_password},
         {"client_encoding", "UTF8"},
         {"host", strbuf_text(&servers->hosts)},
@@ -200,12 +222,15 @@ static PGconn *postgres_start(const struct postgres *postgres, const struct serv
     enum { COUNT = sizeof(settings) / sizeof(settings[0]) };
     const char *names[COUNT + 1] = {NULL};
     const char *values[COUNT + 1] = {NULL};
+    PGconn *connection;
 
     for (size_t i = 0; i < COUNT; i++) {
         names[i] = settings[i][0];
         values[i] = settings[i][1];
     }
-    return pq.PQconnectStartParams(names, values, 1);
+    connection = pq.PQconnectStartParams(names, values, 1);
+    free(address);
+    return connection;
 }
 
 /* The line reports a mistake in the settings, and not a server that is down. */
