@@ -107,7 +107,9 @@ static bool plan(struct job *job, struct err *err)
     if (job->database != NULL) {
         database_plan_follow(job->database);
     }
-    /* Records that wait for a retry go before new ones. */
+    /* Records that wait for a retry go before new ones. Their topic may have been paused. */
+    job->retries |= job->retry_inputs != 0 &&
+                    job->retry_inputs != definition_hash_inputs(&job->topics.definition);
     if (job->active.phase == PHASE_IDLE && job->retries &&
         !stage_plan_retry(job, database_retry_source(job->database), err)) {
         return false;

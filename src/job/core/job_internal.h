@@ -33,6 +33,7 @@ struct job {
     struct next_batch next;            /* planned while the batch before is delivered */
     struct read_ahead ahead;           /* reads its input */
     bool retries;                      /* stage_retry.c: records wait to go through the SQL again */
+    uint32_t retry_inputs;             /* some wait for other inputs than of this hash; or 0 */
     bool has_large_batches;            /* stage_memory.c: it works off a backlog of random keys */
 
     int64_t memory_trimmed_ms; /* job clock: when unused memory was last given back to the system */

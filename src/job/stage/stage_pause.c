@@ -11,15 +11,32 @@
 #include "job/guards/topic_pause.h"
 
 #include <stdlib.h>
+#include <strings.h>
+#include <yyjson.h>
 
 /* ---- the topics that pause together ---- */
+
+/* In the ledger, the user's trigger enforces a foreign key. */
+static bool pause_is_child_by_trigger(const struct target *target, const struct table_def *parent)
+{
+    yyjson_arr_iter names =
+        yyjson_arr_iter_with(yyjson_obj_get(yyjson_doc_get_root(parent->doc), "children"));
+
+    for (yyjson_val *name; (name = yyjson_arr_iter_next(&names)) != NULL;) {
+        if (strcasecmp(change_json_name(name), target->name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
 
 /* A definition has only the foreign keys that are enforced. */
 static bool pause_depends_on(const struct target *target, const struct target *other)
 {
     return target->def != NULL && other->def != NULL &&
            (table_def_refers_to(target->def, other->def) ||
-            table_def_is_part_of(target->def, other->def));
+            table_def_is_part_of(target->def, other->def) ||
+            pause_is_child_by_trigger(target, other->def));
 }
 
 /* The topic, and the inputs that pause with it. strlist_deinit frees the names. */

@@ -407,10 +407,12 @@ bool stage_plan_retry(struct job *job, const struct retry_source *source, struct
     if (retry->count == 0) {
         if (retry->strange > 0) {
             log_warning("%zu records that shall go through the SQL again wait for their topics, "
-                        "which input.topics doesn't have",
+                        "which are paused or not in input.topics",
                         retry->strange);
         }
         job->retries = false;
+        job->retry_inputs =
+            retry->strange > 0 ? definition_hash_inputs(&retry->from.definition) : 0;
         retry_free(retry);
         return true;
     }

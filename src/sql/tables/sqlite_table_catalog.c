@@ -145,21 +145,30 @@ static bool catalog_add_rows(struct ledger *ledger, sqlite3_stmt *row, struct bu
     return ok;
 }
 
+/* The foreign keys `f`, of the tables `s`, that have an action for a delete in the table ?1. */
+#define ON_DELETE_SQL                                                                              \
+    "FROM (SELECT name FROM sqlite_schema WHERE type = 'table' AND sql LIKE '%DELETE%') s, "       \
+    "pragma_foreign_key_list(s.name) f "                                                           \
+    "WHERE f.\"table\" = ?1 COLLATE NOCASE AND on_delete IN ('CASCADE', 'SET NULL') "
+
+#define HAS_TRIGGER_SQL                                                                            \
+    "EXISTS (SELECT 1 FROM (SELECT * FROM sqlite_schema UNION ALL SELECT * FROM "                  \
+    "sqlite_temp_schema) WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE AND "             \
+    "name NOT GLOB 'oncesink_*') "
+
 /* The ledger enforces no foreign key. This gives the table's member "cascading": a trigger that
- * does what other tables' ON DELETE says. A table with a trigger of the user's gets none. */
+ * does what other tables' ON DELETE says. A table with a trigger of the user's gets "children"
+ * instead: the names of those tables. */
 static const char CASCADING_SQL[] =
     "SELECT ',\"cascading\":' || json_quote(printf('CREATE TEMP TRIGGER \"%w_deleted\" AFTER "
     "DELETE ON \"%w\" BEGIN %s END;', ?1, ?1, group_concat(step, ' '))) FROM ("
     "SELECT iif(on_delete = 'CASCADE', printf('DELETE FROM \"%w\"', s.name), "
     "printf('UPDATE \"%w\" SET %s', s.name, group_concat(printf('\"%w\" = NULL', f.\"from\")))) "
     "|| ' WHERE ' || group_concat(printf('\"%w\" = old.\"%w\"', f.\"from\", coalesce(f.\"to\", "
-    "(SELECT name FROM pragma_table_info(?1) WHERE pk = f.seq + 1))), ' AND ') || ';' AS step "
-    "FROM (SELECT name FROM sqlite_schema WHERE type = 'table' AND sql LIKE '%DELETE%') s, "
-    "pragma_foreign_key_list(s.name) f "
-    "WHERE f.\"table\" = ?1 COLLATE NOCASE AND on_delete IN ('CASCADE', 'SET NULL') AND NOT EXISTS "
-    "(SELECT 1 FROM (SELECT * FROM sqlite_schema UNION ALL SELECT * FROM sqlite_temp_schema) "
-    "WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE AND name NOT GLOB 'oncesink_*') "
-    "GROUP BY s.name, f.id) GROUP BY NULL";
+    "(SELECT name FROM pragma_table_info(?1) WHERE pk = f.seq + 1))), ' AND ') || ';' AS "
+    "step " ON_DELETE_SQL "AND NOT " HAS_TRIGGER_SQL "GROUP BY s.name, f.id) GROUP BY NULL "
+    "UNION ALL SELECT ',\"children\":' || json_group_array(s.name) " ON_DELETE_SQL
+    "AND " HAS_TRIGGER_SQL "GROUP BY NULL";
 
 /* If the text defines the table, columns beyond the text's are ignored, unless
  * output.create.columns is set. */

@@ -171,6 +171,49 @@ def test_tables_that_foreign_keys_join_pause_together(new_copy, database):
         [(1, 2), (2, 100)], [(2, 1)], [(1, 2)], [(1, 1)]]
 
 
+def test_tables_of_the_ledger_pause_together_if_a_trigger_cascades(new_case):
+    sql = """CREATE TABLE parent (id INTEGER PRIMARY KEY, a INTEGER CHECK (a < 100));
+             CREATE TABLE Child (id INTEGER PRIMARY KEY, parent INTEGER REFERENCES parent ON DELETE CASCADE);
+             CREATE TABLE other (id INTEGER PRIMARY KEY, parent INTEGER REFERENCES parent);
+             CREATE TEMP TRIGGER gone AFTER DELETE ON parent BEGIN DELETE FROM child WHERE parent = old.id; END;"""
+    case = new_case({"parent": 1, "child": 1, "other": 1}, sql=sql, **{
+        "output.table": "{1}", "output.table.match": ".*-([^-]*)", "output.table.key": "key", "output.create.topics": "true"})
+    case.feed(({"id": 2}, {"a": 100}), ({"id": 1}, None), ({"id": 1}, {"a": 2}), topic="parent")
+    for table in "child", "other":
+        case.feed(({"id": 1}, {"parent": 1}), topic=table)
+    case.service.start()
+    assert f"it waits for '{case.name}-parent'" in await_pause(case, "child")
+    case.await_rows("SELECT id FROM other", [(1,)])
+    case.service.stop()
+    follow(case.service, "skip")
+    case.until_end()
+    assert case.rows("SELECT * FROM child") == [(1, 1)]
+
+
+def test_a_retry_goes_on_when_its_topic_is_no_longer_paused(new_copy, database):
+    database.run(f"CREATE TABLE bad ({SMALL}); CREATE TABLE good (a int)")
+    case = new_copy("bad", "good", **{"on.bad.record": "keep"})
+    feed(case, ["bad"], [100])
+    case.until_end()
+    assert recover("retry", case.service.file, "--yes").code == 0
+    database.run("ALTER TABLE bad DROP CONSTRAINT small; ALTER TABLE bad RENAME a TO b")
+    case.service.start()
+    await_pause(case, "bad")
+    case.service.await_log("wait for their topics")
+    database.run("ALTER TABLE bad RENAME b TO a")
+    case.service.signal(signal.SIGHUP)
+    database.await_rows("TABLE bad", [(100,)])
+    case.service.stop()
+
+
+def test_options_that_are_pasted_one_by_one_all_count(new_copy, database):
+    database.run("CREATE TABLE t (day date, at timestamptz)")
+    case = new_copy("t", **{"output.database": f"{database.address}?options=-cDateStyle%3DDMY&options=-cTimeZone%3DEST5EDT"})
+    case.feed((None, {"day": "04.03.2026", "at": "2026-12-24 08:00"}), topic="t")
+    case.until_end()
+    assert database.rows("SELECT day, at AT TIME ZONE 'UTC' AS utc FROM t") == [("2026-03-04", "2026-12-24T13:00:00")]
+
+
 # ── a batch that is taken back ──
 
 def test_a_refused_topic_can_be_excluded(new_copy, database):
