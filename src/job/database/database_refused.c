@@ -129,6 +129,13 @@ static bool refused_is_record(const struct database_refused *refused,
            refused->earlier_count == 0;
 }
 
+static struct ledger_record refused_record(const struct ledger_refused_row *row)
+{
+    return (struct ledger_record){.topic = row->origin.topic,
+                                  .partition = row->origin.partition,
+                                  .offset = row->origin.offset};
+}
+
 struct ledger_record database_refused_origin(const struct database_refused *refused,
                                              const struct ledger_refused_row *row)
 {
@@ -192,9 +199,7 @@ static bool refused_may_go(const struct database_refused *refused,
 {
     const struct active_batch *active = &refused->job->active;
     struct ledger *ledger = refused->job->runtime.ledger;
-    const struct ledger_record record = {.topic = row->origin.topic,
-                                         .partition = row->origin.partition,
-                                         .offset = row->origin.offset};
+    const struct ledger_record record = refused_record(row);
 
     if (active->plan.definition.on_bad_record != ON_BAD_RECORD_STOP || refused->is_retry) {
         *may_out = true;
@@ -225,21 +230,16 @@ static char *refused_advice(const struct database_refused *refused,
     if (job->active.complete) {
         return mem_text(", then start again");
     }
-    if (refused->is_member) {
-        const struct ledger_record origin = database_refused_origin(refused, row);
+    if (refused->is_member || refused_is_record(refused, row)) {
+        const struct ledger_record origin =
+            refused->is_member ? database_refused_origin(refused, row) : refused_record(row);
 
         return mem_print(FORMAT, policy,
                          advice_command("skip --record %s[%d]:%" PRId64 " --reason refused",
                                         origin.topic, (int)origin.partition, origin.offset)
                              .text);
     }
-    if (refused_is_record(refused, row)) {
-        return mem_print(FORMAT, policy,
-                         advice_command("skip --record %s[%d]:%" PRId64 " --reason refused",
-                                        row->origin.topic, (int)row->origin.partition,
-                                        row->origin.offset)
-                             .text);
-    }
+
     return mem_print(FORMAT, policy,
                      advice_command("skip --row %" PRId64 ":%zu --reason refused",
                                     job->active.plan.number, row->position)
@@ -252,6 +252,7 @@ static bool refused_check(const struct database_refused *refused,
                           const struct ledger_refused_row *row, struct err *err)
 {
     const struct active_batch *active = &refused->job->active;
+    const char *dots = strlen(row->value) > ROW_SHOWN ? "…" : "";
     bool may_go = false;
     char *advice;
     char *shown;
@@ -267,8 +268,7 @@ static bool refused_check(const struct database_refused *refused,
     shown = refused->job->runtime.config->output_table != NULL && row->origin.topic != NULL
                 ? mem_print("it is from '%s'[%d] offset %" PRId64, row->origin.topic,
                             (int)row->origin.partition, row->origin.offset)
-                : mem_print("%.*s%s", err_fit(row->value, ROW_SHOWN), row->value,
-                            strlen(row->value) > ROW_SHOWN ? "…" : "");
+                : mem_print("%.*s%s", err_fit(row->value, ROW_SHOWN), row->value, dots);
     err_set(err, ERR_DECISION, 0,
             "a row of batch %" PRId64 " is refused by %.*s%s: %s. Change the table%s",
             active->plan.number, err_fit(row->reason, REASON_SHOWN), row->reason,

@@ -127,49 +127,43 @@ static bool find_part(struct bad_search *search, size_t size, size_t *until_out,
     return true;
 }
 
-char *bad_records_name(const struct batch_run *run, size_t record)
+struct ledger_record bad_records_origin(const struct batch_run *run, size_t record)
 {
     const struct input_record *input = &run->records->items[record];
     const struct range *range = &run->batch->ranges[input->range];
 
+    return (struct ledger_record){.topic = run->batch->definition.inputs[range->input].topic,
+                                  .partition = range->partition,
+                                  .offset = input->offset};
+}
+
+char *bad_records_name(const struct batch_run *run, size_t record)
+{
+    const struct ledger_record id = bad_records_origin(run, record);
+
     return batch_run_is_sample(run)
                ? mem_print("line %" PRId64 " of the sample", run->lines[record])
-               : mem_print("'%s'[%d] offset %" PRId64,
-                           run->batch->definition.inputs[range->input].topic, (int)range->partition,
-                           input->offset);
+               : mem_print("'%s'[%d] offset %" PRId64, id.topic, (int)id.partition, id.offset);
 }
 
 char *bad_records_advice(const struct batch_run *run, size_t record)
 {
     const char *policy = pipeline_advise_policy(run->can_keep);
-    const struct input_record *input = &run->records->items[record];
-    const struct range *range = &run->batch->ranges[input->range];
+    const struct ledger_record id = bad_records_origin(run, record);
 
     return batch_run_is_sample(run)
                ? mem_print("or set %s", policy)
                : mem_print("or set %s, then start again; or set this one aside: %s", policy,
                            advice_command("skip --record %s[%d]:%" PRId64 " --reason refused",
-                                          run->batch->definition.inputs[range->input].topic,
-                                          (int)range->partition, input->offset)
+                                          id.topic, (int)id.partition, id.offset)
                                .text);
-}
-
-static void blame_topic(const struct batch_run *run, size_t record, struct err *err)
-{
-    const struct range *range = &run->batch->ranges[run->records->items[record].range];
-
-    err_about(err, run->batch->definition.inputs[range->input].topic);
 }
 
 /* May the record be set aside? The settings allow that, or oncesink-recover skip does. */
 static bool look_whether_allowed(struct ledger *ledger, struct batch_run *run, size_t record,
                                  bool *allowed_out, struct err *err)
 {
-    const struct input_record *input = &run->records->items[record];
-    const struct range *range = &run->batch->ranges[input->range];
-    const struct ledger_record id = {.topic = run->batch->definition.inputs[range->input].topic,
-                                     .partition = range->partition,
-                                     .offset = input->offset};
+    const struct ledger_record id = bad_records_origin(run, record);
 
     *allowed_out = run->batch->definition.on_bad_record != ON_BAD_RECORD_STOP;
     if (!*allowed_out && !ledger_is_skipped(ledger, &id, allowed_out, err)) {
@@ -214,7 +208,7 @@ bool bad_records_leave_unreadable(const struct config *config, struct ledger *le
             err_set(err, ERR_DECISION, 0,
                     "%s can't be read: %s. Correct value.format or key.format, %s", name, fault,
                     advice);
-            blame_topic(run, i, err);
+            err_about(err, bad_records_origin(run, i).topic);
             free(advice);
         } else if (batch_run_is_sample(run) || count++ < TOLD_MAX) {
             log_warning("%s can't be read, and is set aside: %s", name, fault);
@@ -252,7 +246,7 @@ static bool set_aside(struct bad_search *search, size_t bad, struct err *err)
         err_set(err, ERR_DECISION, search->why.cause,
                 "%s; the first record that causes it is %s: fix the SQL, %s", search->why.text,
                 name, advice);
-        blame_topic(run, bad, err);
+        err_about(err, bad_records_origin(run, bad).topic);
     }
     free(name);
     free(advice);

@@ -19,6 +19,9 @@ MUST_CHECK bool bad_records_set_aside(const struct config *config, struct ledger
 MUST_CHECK bool bad_records_leave_unreadable(const struct config *config, struct ledger *ledger,
                                              struct batch_run *run, struct err *err);
 
+/* The record's topic, partition and offset. */
+struct ledger_record bad_records_origin(const struct batch_run *run, size_t record);
+
 /* How messages call a record: "'orders'[0] offset 5", or "line 2 of the sample". The caller frees
  * it. */
 char *bad_records_name(const struct batch_run *run, size_t record);

@@ -217,24 +217,22 @@ struct bytes change_connector_name(const struct change *change)
     return name.at != NULL ? name : change_header(change->record, "context.connectorName");
 }
 
+static bool connector_is(struct bytes name, const char *wanted)
+{
+    return name.size == (int64_t)strlen(wanted) && memcmp(name.at, wanted, strlen(wanted)) == 0;
+}
+
 bool change_is_from_postgres(const struct change *change)
 {
-    static const char NAME[] = "postgresql";
-    struct bytes name = change->is_debezium ? change_connector_name(change) : (struct bytes){0};
-
-    return name.size == (int64_t)strlen(NAME) && memcmp(name.at, NAME, strlen(NAME)) == 0;
+    return change->is_debezium && connector_is(change_connector_name(change), "postgresql");
 }
 
 enum change_connector change_connector(const struct change *change)
 {
-    struct bytes name = change_connector_name(change);
+    const struct bytes name = change_connector_name(change);
 
-    if (name.size == (int64_t)strlen("mysql") && memcmp(name.at, "mysql", strlen("mysql")) == 0) {
+    if (connector_is(name, "mysql")) {
         return CONNECTOR_MYSQL;
     }
-    if (name.size == (int64_t)strlen("mariadb") &&
-        memcmp(name.at, "mariadb", strlen("mariadb")) == 0) {
-        return CONNECTOR_MARIADB;
-    }
-    return CONNECTOR_OTHER;
+    return connector_is(name, "mariadb") ? CONNECTOR_MARIADB : CONNECTOR_OTHER;
 }

@@ -160,8 +160,9 @@ static bool json_is_zero(yyjson_val *json)
     return text[strspn(text, "0.:-TZ")] == '\0' || strcmp(text, "AA==") == 0;
 }
 
-/* True: `before` has a value outside the record's key that can be no stand-in. */
-static bool builder_has_old_row(const struct row_builder *builder)
+/* True: `before` has a value outside the record's key that can be no stand-in.
+ * `counts_defaults`: also in a field whose default may be one. */
+static bool builder_has_old_row(const struct row_builder *builder, bool counts_defaults)
 {
     const struct change *change = builder->change;
     yyjson_obj_iter names = yyjson_obj_iter_with(change->before.json);
@@ -171,8 +172,9 @@ static bool builder_has_old_row(const struct row_builder *builder)
         const struct field_type *type = field_type_member(change->before.type, text);
         yyjson_val *value = yyjson_obj_iter_get_val(name);
 
+        /* The fields that a transform adds begin with two underscores. */
         if ((yyjson_is_raw(value) || yyjson_is_str(value)) && !json_is_zero(value) &&
-            (type == NULL || !type->has_default) &&
+            (counts_defaults || type == NULL || !type->has_default) &&
             yyjson_obj_get(change->key.json, text) == NULL && strncmp(text, "__", 2) != 0) {
             return true;
         }
@@ -190,7 +192,7 @@ static bool builder_lacks_old_value(const struct row_builder *builder, const str
         return old.json == NULL;
     }
     return (json_is_zero(old.json) || (old.type != NULL && old.type->has_default)) &&
-           !builder_has_old_row(builder);
+           !builder_has_old_row(builder, false);
 }
 
 static bool builder_refuse_old_key(struct row_builder *builder, const struct column *column)
@@ -270,30 +272,19 @@ void row_builder_warn_of_stand_in_key(struct row_builder *builder)
 {
     const struct change *change = builder->change;
     yyjson_obj_iter keys = yyjson_obj_iter_with(change->key.json);
-    yyjson_obj_iter fields = yyjson_obj_iter_with(change->before.json);
     yyjson_val *zero;
 
     do {
         zero = yyjson_obj_iter_next(&keys);
     } while (zero != NULL && !json_is_zero(yyjson_obj_iter_get_val(zero)));
-    if (zero == NULL || !change_is_from_postgres(change)) {
-        return;
-    }
-    for (yyjson_val *name; (name = yyjson_obj_iter_next(&fields)) != NULL;) {
-        yyjson_val *value = yyjson_obj_iter_get_val(name);
-        const char *text = change_json_name(name);
-
-        /* The fields that a transform adds begin with two underscores. */
-        if ((yyjson_is_raw(value) || yyjson_is_str(value)) && !json_is_zero(value) &&
-            yyjson_obj_get(change->key.json, text) == NULL && strncmp(text, "__", 2) != 0 &&
-            warning_is_due(WARN_ZERO_KEY, builder->def->subject)) {
-            warning_say(WARN_ZERO_KEY, builder->def->subject,
-                        "%s: a delete's key has zero or nothing for %.63s. If the source's table "
-                        "has REPLICA IDENTITY USING INDEX, and that index lacks this column, "
-                        "Debezium has made the key up, and deletes miss their rows or hit others. "
-                        "Then set REPLICA IDENTITY FULL there; %s finds the wrong rows. Otherwise "
-                        "all is well",
-                        builder->def->name, change_json_name(zero), advice_command("compare").text);
-        }
+    if (zero != NULL && change_is_from_postgres(change) && builder_has_old_row(builder, true) &&
+        warning_is_due(WARN_ZERO_KEY, builder->def->subject)) {
+        warning_say(WARN_ZERO_KEY, builder->def->subject,
+                    "%s: a delete's key has zero or nothing for %.63s. If the source's table "
+                    "has REPLICA IDENTITY USING INDEX, and that index lacks this column, "
+                    "Debezium has made the key up, and deletes miss their rows or hit others. "
+                    "Then set REPLICA IDENTITY FULL there; %s finds the wrong rows. Otherwise "
+                    "all is well",
+                    builder->def->name, change_json_name(zero), advice_command("compare").text);
     }
 }
