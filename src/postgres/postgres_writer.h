@@ -210,8 +210,8 @@ bool postgres_resets_expects_row(const struct postgres_writer *writer,
 
 /* ---- postgres_statement.c ---- */
 
-/* The caller frees each text. Only those from STATEMENT_NOT_IN_PLACE on return rows. But a write or a
- * merge returns one NULL if it has added a row with FLAG_UPDATE. For a new row with
+/* The caller frees each text. Only those from STATEMENT_NOT_IN_PLACE on return rows. But a write or
+ * a merge returns one NULL if it has added a row with FLAG_UPDATE. For a new row with
  * FLAG_PLACEHOLDER, a merge returns that flag's position, negated. */
 char *statement_text(const struct postgres_writer *writer, enum statement statement);
 char *statement_copy(const struct postgres_writer *writer);

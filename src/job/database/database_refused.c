@@ -264,7 +264,7 @@ static bool refused_check(const struct database_refused *refused,
         return true;
     }
     advice = refused_advice(refused, row);
-    /* An event gets this text, and must have no value. But only its values identify a row of SQL. */
+    /* An event must have no value. But only its values identify a row of SQL. */
     shown = refused->job->runtime.config->output_table != NULL && row->origin.topic != NULL
                 ? mem_print("it is from '%s'[%d] offset %" PRId64, row->origin.topic,
                             (int)row->origin.partition, row->origin.offset)

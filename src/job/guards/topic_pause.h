@@ -1,6 +1,6 @@
 /* Inputs that are paused while the others go on (C5, the paused topic): one that can't be read, or
- * whose records its output or its table refuses. Each is tried again after 30 s, then after twice as long, up to
- * 10 min. Main thread.
+ * whose records its output or its table refuses. Each is tried again after 30 s, then after twice
+ * as long, up to 10 min. Main thread.
  *
  * Without such inputs `topics->paused_count` is 0. Ask for that first: then nothing of this is
  * needed. */

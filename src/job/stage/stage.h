@@ -60,9 +60,9 @@ void stage_give_up(struct job *job);
 /* The process ends. */
 void stage_close(struct job *job);
 
-/* ── stage_pause.c: a refusal pauses only the topics of its table ───────────────────────────────── */
+/* ── stage_pause.c: a refusal pauses only the topics of its table ────────────────────────────── */
 
-/* `why` is a refusal about one topic of output.table (err_about), and the job has an input that can go on. */
+/* `why` is a refusal about one topic of output.table (err_about), and another input can go on. */
 bool stage_pause_is_possible(struct job *job, const struct err *why);
 
 /* Pauses the topics. A planned batch goes on without them, or is dropped. False: that isn't

@@ -78,8 +78,8 @@ static bool cell_has_one_spelling(const struct cell *cell, const struct column *
                                         cell->text.at[strspn(cell->text.at, OF_NUMBERS)] != '\0'));
 }
 
-/* The memory that the row takes while it waits; 0 = it can't wait. A row that may lack values can't,
- * since its write may refuse it. */
+/* The memory that the row takes while it waits; 0 = it can't wait. A row that may lack values
+ * can't, since its write may refuse it. */
 static size_t row_waiting_size(const struct row *row, const struct table_def *def)
 {
     size_t size = sizeof(struct row_head);

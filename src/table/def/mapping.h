@@ -51,7 +51,7 @@ struct strlist mapping_key_fields(const struct mapping_scope *scope);
 void mapping_types(const struct mapping_scope *scope, struct field_type *types_out);
 
 /* The end of a message: "set: output.table.NAME = OLD, ENTRIES". `old` may be NULL. If it has more
- * than `old_max` bytes, the text asks to add the entries: a line that is cut off would drop some. */
+ * than `old_max` bytes, the text asks to add the entries: a cut line would drop some. */
 char *mapping_advice(const char *name, const char *old, size_t old_max, const char *entries);
 
 /* ---- `list` is one of the four in config->table, and may be NULL ---- */

@@ -17,7 +17,7 @@ struct cell_reading {
     bool is_derived;    /* output.table.types = debezium has derived it from the column */
 };
 
-/* Before the conversion: by the field's type, and by its JSON. `own`: the schema's type, or NULL. */
+/* Before the conversion: by the field's type and its JSON. `own`: the schema's type, or NULL. */
 const char *cell_doubt_field(const struct cell_reading *reading, const struct field_type *own);
 
 /* For a cell that has its field's text: the column's type may be guessed, and changes the value. */

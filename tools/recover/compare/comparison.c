@@ -23,8 +23,8 @@ static const char EXCLUDED[] = "excluded";
 static const char MASKED[] = "masked";
 static const char UNSENT[] = "in no event";
 
-/* output.table.exclude or include leaves the column out, or a part of it. An entry for a root in the
- * source counts even if the copy's table is no partition. */
+/* output.table.exclude or include leaves the column out, or a part of it. An entry for a root in
+ * the source counts even if the copy's table is no partition. */
 static bool facts_leave_unmapped(const struct comparison_facts *facts, const char *name)
 {
     struct field_map *map = facts->defs[IN_COPY]->map;
