@@ -56,6 +56,7 @@ enum { NUMBER_SIZE = 32 };
 
 /* Writes 903000 as 903,000. Returns `text`. */
 const char *text_number(int64_t number, char text[NUMBER_SIZE]);
+#define TEXT_NUMBER(number) text_number(number, (char[NUMBER_SIZE]){0}) /* lasts for its block */
 
 enum { TEXT_SHOWN_SIZE = 100 };
 
@@ -63,6 +64,7 @@ enum { TEXT_SHOWN_SIZE = 100 };
  * copies it to `shown`, with '?' for control characters. One that is too long is cut and ends in
  * "...". Returns `shown`. */
 const char *text_shown(const char *text, char shown[TEXT_SHOWN_SIZE]);
+#define TEXT_SHOWN(text) text_shown(text, (char[TEXT_SHOWN_SIZE]){0}) /* lasts for its block */
 
 enum { TEXT_CLEAN_GROWTH = 4 }; /* a byte becomes as many at most */
 
