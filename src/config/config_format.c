@@ -6,81 +6,53 @@
 #include <string.h>
 #include <strings.h>
 
-/* Kafka Connect names converters by their Java classes. */
-static bool read_converter(const char *text, enum format_kind *kind_out)
-{
-    static const struct {
-        const char *name;
-        enum format_kind kind;
-    } CONVERTERS[] = {
-        {"io.confluent.connect.avro.AvroConverter", FORMAT_REGISTRY},
-        {"io.confluent.connect.protobuf.ProtobufConverter", FORMAT_REGISTRY},
-        {"io.confluent.connect.json.JsonSchemaConverter", FORMAT_REGISTRY},
-        {"org.apache.kafka.connect.json.JsonConverter", FORMAT_PLAIN},
-        {"org.apache.kafka.connect.storage.StringConverter", FORMAT_PLAIN},
-        {"org.apache.kafka.connect.converters.ByteArrayConverter", FORMAT_PLAIN},
-    };
-
-    for (size_t i = 0; i < sizeof(CONVERTERS) / sizeof(CONVERTERS[0]); i++) {
-        if (strcmp(CONVERTERS[i].name, text) == 0) {
-            *kind_out = CONVERTERS[i].kind;
-            return true;
-        }
-    }
-    return false;
-}
-
-/* FIELD_ANY: the text names no format of numbers. */
-static enum field_kind read_number_format(const char *text)
-{
-    static const struct {
-        const char *name, *converter;
-        enum field_kind kind;
-    } NUMBERS[] = {
-        {"long", "org.apache.kafka.connect.converters.LongConverter", FIELD_INT64},
-        {"integer", "org.apache.kafka.connect.converters.IntegerConverter", FIELD_INT32},
-        {"short", "org.apache.kafka.connect.converters.ShortConverter", FIELD_INT16},
-        {"double", "org.apache.kafka.connect.converters.DoubleConverter", FIELD_FLOAT64},
-        {"float", "org.apache.kafka.connect.converters.FloatConverter", FIELD_FLOAT32},
-    };
-
-    for (size_t i = 0; i < sizeof(NUMBERS) / sizeof(NUMBERS[0]); i++) {
-        if (strcmp(NUMBERS[i].name, text) == 0 || strcmp(NUMBERS[i].converter, text) == 0) {
-            return NUMBERS[i].kind;
-        }
-    }
-    return FIELD_ANY;
-}
+/* The formats without a file. Kafka Connect names them by the Java classes of its converters. */
+static const struct {
+    const char *name, *converter;
+    enum format_kind kind;
+    enum field_kind number;
+} FORMATS[] = {
+    {"registry", "io.confluent.connect.avro.AvroConverter", FORMAT_REGISTRY, FIELD_ANY},
+    {"registry", "io.confluent.connect.protobuf.ProtobufConverter", FORMAT_REGISTRY, FIELD_ANY},
+    {"registry", "io.confluent.connect.json.JsonSchemaConverter", FORMAT_REGISTRY, FIELD_ANY},
+    {"plain", "org.apache.kafka.connect.json.JsonConverter", FORMAT_PLAIN, FIELD_ANY},
+    {"plain", "org.apache.kafka.connect.converters.ByteArrayConverter", FORMAT_PLAIN, FIELD_ANY},
+    {FORMAT_STRING, "org.apache.kafka.connect.storage.StringConverter", FORMAT_PLAIN, FIELD_ANY},
+    {"long", "org.apache.kafka.connect.converters.LongConverter", FORMAT_NUMBER, FIELD_INT64},
+    {"integer", "org.apache.kafka.connect.converters.IntegerConverter", FORMAT_NUMBER, FIELD_INT32},
+    {"short", "org.apache.kafka.connect.converters.ShortConverter", FORMAT_NUMBER, FIELD_INT16},
+    {"double", "org.apache.kafka.connect.converters.DoubleConverter", FORMAT_NUMBER, FIELD_FLOAT64},
+    {"float", "org.apache.kafka.connect.converters.FloatConverter", FORMAT_NUMBER, FIELD_FLOAT32},
+};
 
 bool config_format_read(const char *text, struct config_format *format_out)
 {
     static const char AVRO[] = "avro:";
     static const char PROTOBUF[] = "protobuf:";
-    struct config_format format = {.kind = FORMAT_PLAIN, .number = read_number_format(text)};
+    struct config_format format = {0};
 
-    if (format.number != FIELD_ANY) {
-        format.kind = FORMAT_NUMBER;
-    } else if (strcmp(text, "registry") == 0) {
-        format.kind = FORMAT_REGISTRY;
-    } else if (strncmp(text, AVRO, strlen(AVRO)) == 0) {
+    for (size_t i = 0; i < sizeof(FORMATS) / sizeof(FORMATS[0]); i++) {
+        if (strcmp(text, FORMATS[i].name) == 0 || strcmp(text, FORMATS[i].converter) == 0) {
+            *format_out =
+                (struct config_format){.kind = FORMATS[i].kind, .number = FORMATS[i].number};
+            return true;
+        }
+    }
+    if (strncmp(text, AVRO, strlen(AVRO)) == 0) {
         format.kind = FORMAT_AVRO;
         format.file = text + strlen(AVRO);
     } else if (strncmp(text, PROTOBUF, strlen(PROTOBUF)) == 0) {
         format.kind = FORMAT_PROTOBUF;
         format.file = text + strlen(PROTOBUF);
         format.message = strrchr(format.file, '#');
-    } else if (strcmp(text, "plain") != 0 && strcmp(text, FORMAT_STRING) != 0 &&
-               !read_converter(text, &format.kind)) {
+    } else {
         return false;
     }
-    if (format.file != NULL) {
-        format.file_size =
-            format.message == NULL ? (int)strlen(format.file) : (int)(format.message - format.file);
-        format.message = format.message == NULL ? NULL : format.message + 1;
-    }
+    format.file_size =
+        format.message == NULL ? (int)strlen(format.file) : (int)(format.message - format.file);
+    format.message = format.message == NULL ? NULL : format.message + 1;
     *format_out = format;
-    return format.file == NULL ||
-           (format.file_size > 0 && (format.message == NULL || *format.message != '\0'));
+    return format.file_size > 0 && (format.message == NULL || *format.message != '\0');
 }
 
 /* ---- with the other settings ---- */

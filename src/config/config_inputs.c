@@ -12,7 +12,6 @@ static const char TOPIC[] = "{topic}";
 
 bool config_inputs_check_pattern(const char *pattern, struct err *err)
 {
-    char shown[TEXT_SHOWN_SIZE];
     char why[TEXT_SHOWN_SIZE];
     regex_t regex;
     int code = pattern_compile(pattern, REG_NOSUB, &regex, NULL);
@@ -25,7 +24,7 @@ bool config_inputs_check_pattern(const char *pattern, struct err *err)
     return err_set(err, ERR_SETTINGS, 0,
                    "'%s' isn't a regular expression: %s. (A comma ends it, and begins the next "
                    "topic)",
-                   text_shown(pattern, shown), why);
+                   TEXT_SHOWN(pattern), why);
 }
 
 void config_inputs_split(struct config *config)
@@ -68,6 +67,15 @@ static void mark(const struct strlist *entries, const struct strlist *topics, bo
     }
 }
 
+bool config_inputs_leads_to(const char *form, const char *input, const char *topic)
+{
+    char *name = config_topic_name(form, input);
+    const bool leads = strcmp(name, topic) == 0;
+
+    free(name);
+    return leads;
+}
+
 /* Could `form`, with some topic's name in place of each {topic}, give this name? */
 static bool has_form(const char *form, const char *name)
 {
@@ -76,7 +84,6 @@ static bool has_form(const char *form, const char *name)
     size_t places = 0;
     const char *first = strstr(form, TOPIC);
     char *topic;
-    char *made;
     bool has;
 
     for (const char *at = first; at != NULL; at = strstr(at + 1, TOPIC)) {
@@ -90,10 +97,8 @@ static bool has_form(const char *form, const char *name)
         return false;
     }
     topic = mem_print("%.*s", (int)((size - fixed) / places), name + (first - form));
-    made = config_topic_name(form, topic);
-    has = strcmp(made, name) == 0;
+    has = config_inputs_leads_to(form, topic, name);
     free(topic);
-    free(made);
     return has;
 }
 

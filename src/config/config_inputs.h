@@ -39,4 +39,7 @@ MUST_CHECK bool config_inputs_check_output(const struct config *config, const ch
 /* The only topic that there can be; NULL = there may be more. */
 const char *config_inputs_only(const struct config *config);
 
+/* True: `form`, such as {topic}_out, gives `input` the name `topic`. */
+bool config_inputs_leads_to(const char *form, const char *input, const char *topic);
+
 #endif

@@ -3,6 +3,7 @@
 
 #include "config/config_client.h"
 
+#include <fnmatch.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
@@ -47,15 +48,7 @@ bool config_login_has(const char *name)
 
 bool config_login_is_tls(const char *name)
 {
-    static const char *const BEGINNINGS[] = {"ssl.ca.", "ssl.certificate.", "ssl.crl.", "ssl.key.",
-                                             "ssl.keystore."};
-
-    for (size_t i = 0; i < sizeof(BEGINNINGS) / sizeof(BEGINNINGS[0]); i++) {
-        if (strncmp(name, BEGINNINGS[i], strlen(BEGINNINGS[i])) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return fnmatch("ssl.@(ca|certificate|crl|key|keystore).*", name, FNM_EXTMATCH) == 0;
 }
 
 const char *config_login_value(const struct config_kafka *setting)

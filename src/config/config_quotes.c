@@ -7,6 +7,7 @@
 #include "config/config_names.h"
 #include "config/config_table.h"
 
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -61,14 +62,11 @@ static void warn_of_rest(const struct config_kafka *setting)
  * False: the setting is no list, or has no comment. */
 static bool quotes_warn_of_list(const struct config_row *row, const struct config_given *given)
 {
-    static const char *const LISTS[] = {"output.table.exclude", "output.table.include",
-                                        "output.table.rename", "output.table.key.fields",
-                                        "source.exclude.columns"};
-    bool is_list = row->type == CONFIG_TYPE_TOPICS;
+    static const char LISTS[] =
+        "@(output.table.@(exclude|include|rename|key.fields)|source.exclude.columns)";
+    const bool is_list =
+        row->type == CONFIG_TYPE_TOPICS || fnmatch(LISTS, row->name, FNM_EXTMATCH) == 0;
 
-    for (size_t i = 0; i < sizeof(LISTS) / sizeof(LISTS[0]); i++) {
-        is_list |= strcmp(row->name, LISTS[i]) == 0;
-    }
     if (!is_list || (strstr(given->value, " #") == NULL && strstr(given->value, "# ") == NULL)) {
         return false;
     }

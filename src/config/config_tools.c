@@ -6,6 +6,7 @@
 #include "config/config_table.h"
 
 #include <ctype.h>
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,17 +15,11 @@
 /* These say which job is meant, so another shell's environment must not decide them. */
 static bool names_the_job(const char *name)
 {
-    static const char *const NAMES[] = {
-        "job.name",     "ledger.path",  "group.id",          "transactional.id",
-        "input.topics", "output.topic", "output.table",      "output.table.match",
-        "error.topic",  "pipeline.sql", "bootstrap.servers", "output.bootstrap.servers"};
+    static const char NAMES[] = "@(job.name|ledger.path|group.id|transactional.id|input.topics|"
+                                "output.topic|output.table|output.table.match|error.topic|"
+                                "pipeline.sql|bootstrap.servers|output.bootstrap.servers)";
 
-    for (size_t i = 0; i < sizeof(NAMES) / sizeof(NAMES[0]); i++) {
-        if (strcmp(NAMES[i], name) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return fnmatch(NAMES, name, FNM_EXTMATCH) == 0;
 }
 
 static bool may_be_printed(const char *name, const struct config_row *row, const char *value)

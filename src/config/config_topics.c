@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "base/text.h"
+#include "config/config_inputs.h"
 #include "config/config_list.h"
 #include "config/config_table.h"
 
@@ -179,11 +180,8 @@ bool config_topics_check_patterns(const struct config *config, struct err *err)
 bool config_topics_check_sending(const struct config *config, struct err *err)
 {
     for (size_t i = 0; config->ledger_topic != NULL && i < config->input_topics.count; i++) {
-        char *output = config_topic_name(config->output_topic, config->input_topics.items[i]);
-        const bool is_same = strcmp(output, config->ledger_topic) == 0;
-
-        free(output);
-        if (is_same) {
+        if (config_inputs_leads_to(config->output_topic, config->input_topics.items[i],
+                                   config->ledger_topic)) {
             return err_set(err, ERR_SETTINGS, 0,
                            "%s: ledger.topic is the job's output.topic too: give it another name",
                            config_row_origin(config, "ledger.topic"));

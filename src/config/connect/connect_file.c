@@ -5,6 +5,7 @@
 #include "base/strbuf.h"
 #include "base/text.h"
 
+#include <fnmatch.h>
 #include <string.h>
 #include <yyjson.h>
 
@@ -74,7 +75,7 @@ static bool member_append(struct buffer *list, yyjson_val *item)
 
 static bool parser_read_members(struct parser *parser, yyjson_val *object)
 {
-    static const char *const WRAPPER[] = {"config", "tasks", "type", "initial_state", NULL};
+    static const char WRAPPER[] = "@(config|tasks|type|initial_state)";
     const bool is_wrapper = yyjson_is_obj(yyjson_obj_get(object, "config"));
     yyjson_obj_iter members = yyjson_obj_iter_with(object);
     bool ok = true;
@@ -82,15 +83,11 @@ static bool parser_read_members(struct parser *parser, yyjson_val *object)
     for (yyjson_val *key; ok && (key = yyjson_obj_iter_next(&members)) != NULL;) {
         const char *name = unsafe_yyjson_get_str(key);
         const char *place = parser->text + (name - parser->json);
-        const char *const *own = WRAPPER;
         yyjson_val *value = yyjson_obj_iter_get_val(key);
         yyjson_arr_iter items = yyjson_arr_iter_with(value);
         struct buffer list = {0};
 
-        while (*own != NULL && strcmp(*own, name) != 0) {
-            own++;
-        }
-        if (is_wrapper && *own != NULL) {
+        if (is_wrapper && fnmatch(WRAPPER, name, FNM_EXTMATCH) == 0) {
             continue;
         }
         ok = yyjson_is_arr(value) || member_append(&list, value);

@@ -193,7 +193,7 @@ static void translate_timestamp(struct sink *sink, const char *alias)
               "Leave output.create.tables and output.create.columns off: the field of "
               "TimestampConverter needs a timestamp column, and would get a number or a string");
     sink_note(sink, "Create new tables and columns before their records come. The job stops at a "
-                    "missing table, and leaves a field without a column out, with a warning");
+                    "missing table, and at a field without a column");
 }
 
 static const char *transform_difference(const char *type)

@@ -6,6 +6,7 @@
 #include "job/guards/acls.h"
 
 #include "base/mem.h"
+#include "base/strbuf.h"
 #include "config/config_tools.h"
 #include "job/core/keeper.h"
 #include "job/core/topics.h"
@@ -14,26 +15,20 @@
 
 struct lacking {
     size_t count;
-    char *text;     /* "Read on topic 'a', Write on topic 'b'" */
-    char *commands; /* that grant it, as one line for a shell */
-    bool unknown;   /* brokers haven't told of every topic */
+    struct buffer text;     /* "Read on topic 'a', Write on topic 'b'" */
+    struct buffer commands; /* that grant it, as one line for a shell */
+    bool unknown;           /* brokers haven't told of every topic */
 };
 
 static void acls_add(const struct topics *topics, enum side side, const char *operation,
                      const char *topic, struct lacking *lacking)
 {
-    struct lacking before = *lacking;
     char *grant = config_tools_grant(topics->config, side, operation, "topic", topic);
 
-    lacking->text = before.count == 0
-                        ? mem_print("%s on topic '%s'", operation, topic)
-                        : mem_print("%s, %s on topic '%s'", before.text, operation, topic);
-    lacking->commands =
-        before.count == 0 ? mem_text(grant) : mem_print("%s && %s", before.commands, grant);
+    strbuf_list(&lacking->text, ", ", "%s on topic '%s'", operation, topic);
+    strbuf_list(&lacking->commands, " && ", "%s", grant);
     lacking->count++;
     free(grant);
-    free(before.text);
-    free(before.commands);
 }
 
 /* True: nothing is lacking, as far as is known. */
@@ -60,8 +55,8 @@ static bool acls_look(const struct topics *topics, enum side side, const char *t
 static bool acls_refuse(const struct lacking *lacking, struct err *err)
 {
     return err_set(err, ERR_DECISION, RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED,
-                   "the job's user lacks ACLs: %s. To grant them: %s", lacking->text,
-                   lacking->commands);
+                   "the job's user lacks ACLs: %s. To grant them: %s", lacking->text.at,
+                   lacking->commands.at);
 }
 
 /* Looks at `count` inputs of the definition in force that aren't paused, and at their outputs. If
@@ -112,8 +107,8 @@ static bool acls_judge(const struct topics *topics, size_t first, size_t count, 
     }
     *unknown_out = lacking.unknown;
     free(outputs);
-    free(lacking.text);
-    free(lacking.commands);
+    buffer_deinit(&lacking.text);
+    buffer_deinit(&lacking.commands);
     return lacking.count == 0;
 }
 

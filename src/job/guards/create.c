@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/strlist.h"
 #include "base/wait.h"
+#include "config/config_inputs.h"
 #include "config/config_tools.h"
 #include "job/core/topics.h"
 #include "job/guards/lost.h"
@@ -36,19 +37,10 @@ struct origin {
     bool is_for_errors;             /* those that are refused */
 };
 
-static bool create_is_named(const char *form, const char *input, const char *topic)
-{
-    char *name = config_topic_name(form, input);
-    bool is_named = strcmp(name, topic) == 0;
-
-    free(name);
-    return is_named;
-}
-
 bool create_feeds(const struct config *config, const char *input, const char *topic)
 {
-    return create_is_named(config->output_topic, input, topic) ||
-           create_is_named(config->error_topic, input, topic);
+    return config_inputs_leads_to(config->output_topic, input, topic) ||
+           config_inputs_leads_to(config->error_topic, input, topic);
 }
 
 static struct origin create_origin(const struct config *config, const struct topic_sides *metadata,
@@ -64,7 +56,7 @@ static struct origin create_origin(const struct config *config, const struct top
 
         if (feeds) {
             origin.input = info;
-            origin.is_for_errors |= create_is_named(config->error_topic, input, topic);
+            origin.is_for_errors |= config_inputs_leads_to(config->error_topic, input, topic);
             count++;
         }
         if ((feeds || !config_kind(config)->pairs_topics) && info != NULL &&
