@@ -4,7 +4,6 @@
 #include "base/count.h"
 #include "base/log.h"
 #include "base/mem.h"
-#include "base/text.h"
 #include "ledger/ledger_internal.h"
 
 #include <dirent.h>

@@ -14,8 +14,6 @@
     "((batch = ?1 AND error_position = ?2 AND error_topic <> '') OR "                              \
     "(batch = ?1 AND error_position IS NULL AND value = CAST(?3 AS TEXT)))"
 
-static const struct ledger_record ALL = {.topic = NULL};
-
 void ledger_row_origin_deinit(struct ledger_row_origin *origin)
 {
     free(origin->topic);
@@ -226,12 +224,11 @@ bool ledger_refused_reasons(struct ledger *ledger, const struct ledger_record *w
                             int64_t *unfit, struct err *err)
 {
     enum { REASON, FIT, COUNT };
-    const struct ledger_record *wanted = which == NULL ? &ALL : which;
     sqlite3_stmt *row =
         ledger_rows(ledger, err,
                     "SELECT reason, " IS_FIT ", count(*) FROM oncesink_refused_row "
                     "WHERE retry IS NULL AND " LEDGER_IS_WANTED " GROUP BY 1, 2 ORDER BY 3 DESC, 1",
-                    wanted->topic, wanted->partition, wanted->offset, after_batch);
+                    which->topic, which->partition, which->offset, after_batch);
     bool ok = true;
 
     while (ledger_next(ledger, row, &ok, err)) {
@@ -247,13 +244,12 @@ bool ledger_refused_reasons(struct ledger *ledger, const struct ledger_record *w
 bool ledger_refused_want(struct ledger *ledger, const struct ledger_record *which,
                          int64_t after_batch, struct err *err)
 {
-    const struct ledger_record *wanted = which == NULL ? &ALL : which;
 
     assert(ledger->in_transaction);
     return ledger_run(ledger, err,
                       "UPDATE oncesink_refused_row SET retry = 0 "
                       "WHERE retry IS NULL AND " IS_FIT " AND " LEDGER_IS_WANTED,
-                      wanted->topic, wanted->partition, wanted->offset, after_batch);
+                      which->topic, which->partition, which->offset, after_batch);
 }
 
 /* The answer is an enum ledger_aside. */

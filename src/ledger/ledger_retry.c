@@ -4,19 +4,16 @@
 
 #include <assert.h>
 
-static const struct ledger_record ALL = {.topic = NULL};
-
 bool ledger_retry_reasons(struct ledger *ledger, const struct ledger_record *which,
                           int64_t after_batch,
                           void (*take)(void *arg, const char *reason, int64_t records), void *arg,
                           struct err *err)
 {
-    const struct ledger_record *wanted = which == NULL ? &ALL : which;
     sqlite3_stmt *row =
         ledger_rows(ledger, err,
                     "SELECT reason, count(*) FROM oncesink_set_aside WHERE retry IS NULL "
                     "AND " LEDGER_IS_WANTED " GROUP BY 1 ORDER BY 2 DESC, 1",
-                    wanted->topic, wanted->partition, wanted->offset, after_batch);
+                    which->topic, which->partition, which->offset, after_batch);
     bool ok = true;
 
     while (ledger_next(ledger, row, &ok, err)) {
@@ -28,13 +25,12 @@ bool ledger_retry_reasons(struct ledger *ledger, const struct ledger_record *whi
 bool ledger_retry_want(struct ledger *ledger, const struct ledger_record *which,
                        int64_t after_batch, struct err *err)
 {
-    const struct ledger_record *wanted = which == NULL ? &ALL : which;
 
     assert(ledger->in_transaction);
     return ledger_run(
         ledger, err,
         "UPDATE oncesink_set_aside SET retry = 0 WHERE retry IS NULL AND " LEDGER_IS_WANTED,
-        wanted->topic, wanted->partition, wanted->offset, after_batch);
+        which->topic, which->partition, which->offset, after_batch);
 }
 
 bool ledger_retry_cancel(struct ledger *ledger, const char *topic, int64_t *count_out,

@@ -13,7 +13,7 @@
 #include "ledger/ledger.h"
 
 /* Calls `take` for each reason of the kept records, the most frequent one first. `which`: only the
- * record with its topic, partition and offset, of which −1 means all; NULL = all records.
+ * record with its topic, partition and offset, of which NULL and −1 mean all.
  * Those that the batches up to `after_batch` have set aside are left out. */
 MUST_CHECK bool ledger_retry_reasons(struct ledger *ledger, const struct ledger_record *which,
                                      int64_t after_batch,

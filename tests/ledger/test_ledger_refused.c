@@ -75,11 +75,12 @@ static void rows_of_schema_19_are_made_from_their_json_if_that_is_safe(void **st
     ledger = must_open(&place);
     must(ledger_retry_unsure_until(ledger, &unsure_until, &err));
     assert_int_equal(unsure_until, 3); /* a person may have sent their records again */
-    must(ledger_refused_reasons(ledger, NULL, 0, count_rows, &fit, &unfit, &err));
+    must(ledger_refused_reasons(ledger, &(struct ledger_record){0}, 0, count_rows, &fit, &unfit,
+                                &err));
     assert_int_equal(fit, 3);
     assert_int_equal(unfit, 4);
     must(ledger_begin(ledger, &err));
-    must(ledger_refused_want(ledger, NULL, 0, &err));
+    must(ledger_refused_want(ledger, &(struct ledger_record){0}, 0, &err));
     must(ledger_commit(ledger, &err));
     must(ledger_refused_load(ledger, append_packed, &text, &err));
     buffer_put(&text, "", 1);

@@ -68,7 +68,7 @@ static void want(struct ledger *ledger, const struct ledger_record *which)
     struct err err = {0};
 
     must(ledger_begin(ledger, &err));
-    must(ledger_retry_want(ledger, which, 0, &err));
+    must(ledger_retry_want(ledger, which != NULL ? which : &(struct ledger_record){0}, 0, &err));
     must(ledger_commit(ledger, &err));
 }
 
@@ -102,7 +102,7 @@ static void each_record_is_wanted_and_done_once(void **state)
     assert_int_equal(seen.count, 1);
     assert_int_equal(seen.offsets, 100);
     done(ledger, 4, &seen);
-    must(ledger_retry_reasons(ledger, NULL, 0, count_reason, &kept, &err));
+    must(ledger_retry_reasons(ledger, &(struct ledger_record){0}, 0, count_reason, &kept, &err));
     assert_int_equal(kept, 2);
     must(ledger_retry_reasons(ledger, &second, 0, count_reason, &kept, &err));
     assert_int_equal(kept, 2);
