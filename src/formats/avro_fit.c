@@ -1,7 +1,7 @@
 /* How well a value fits a type, as its text alone tells; and what to say when it fits nowhere. */
 #include "formats/avro_fit.h"
 
-#include "formats/json_writer.h"
+#include "base/strbuf.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -178,11 +178,6 @@ const struct avro_part *avro_named_branch(const struct avro_type *type, yyjson_v
 
 /* ---- what is wanted ---- */
 
-static void put_text(struct buffer *text, const char *words)
-{
-    buffer_put(text, words, strlen(words));
-}
-
 static void put_wanted(struct buffer *text, const struct avro_type *type)
 {
     static const char *const WANTED[] = {
@@ -204,24 +199,20 @@ static void put_wanted(struct buffer *text, const struct avro_type *type)
         [AVRO_UUID] = "a UUID",
     };
     const uint32_t shown_max = 10; /* branches or symbols */
-    char number[96];
 
     if (type->kind == AVRO_FIXED) {
-        put_text(text, "base64 of ");
-        json_put_uint(text, type->size);
-        put_text(text, " bytes");
+        strbuf_add(text, "base64 of %" PRIu64 " bytes", (uint64_t)type->size);
     } else if (type->kind == AVRO_DECIMAL) {
-        snprintf(number, sizeof(number),
-                 "a number of at most %" PRIu32 " digits, %" PRIu32 " of them after the point",
-                 type->precision, type->digits);
-        put_text(text, number);
+        strbuf_add(text,
+                   "a number of at most %" PRIu32 " digits, %" PRIu32 " of them after the point",
+                   type->precision, type->digits);
     } else if (type->kind == AVRO_UNION || type->kind == AVRO_ENUM) {
         for (uint32_t i = 0; i < type->count; i++) {
             if (i > 0) {
-                put_text(text, i + 1 == type->count ? " or " : ", ");
+                strbuf_add(text, i + 1 == type->count ? " or " : ", ");
             }
             if (i == shown_max) {
-                put_text(text, "…");
+                strbuf_add(text, "…");
                 break;
             }
             if (type->kind == AVRO_ENUM) {
@@ -231,7 +222,7 @@ static void put_wanted(struct buffer *text, const struct avro_type *type)
             }
         }
     } else {
-        put_text(text, WANTED[type->kind]);
+        strbuf_add(text, "%s", WANTED[type->kind]);
     }
 }
 
@@ -240,17 +231,17 @@ bool avro_refuse(const struct avro_type *type, yyjson_val *value, struct err *er
     const size_t shown_max = 60;
     struct buffer text = {0};
 
-    put_text(&text, "must be ");
+    strbuf_add(&text, "must be ");
     put_wanted(&text, type);
-    put_text(&text, ", not ");
+    strbuf_add(&text, ", not ");
     if (yyjson_is_obj(value) || yyjson_is_arr(value)) {
-        put_text(&text, yyjson_is_obj(value) ? "an object" : "a list");
+        strbuf_add(&text, yyjson_is_obj(value) ? "an object" : "a list");
     } else {
         char *shown = yyjson_val_write(value, 0, NULL);
         int fit = shown == NULL ? 0 : err_fit(shown, shown_max);
 
         buffer_put(&text, shown, (size_t)fit);
-        put_text(&text, shown != NULL && shown[fit] != '\0' ? "…" : "");
+        strbuf_add(&text, "%s", shown != NULL && shown[fit] != '\0' ? "…" : "");
         free(shown);
     }
     err_set(err, ERR_CONTENT, 0, "%.*s", (int)text.size, text.at);

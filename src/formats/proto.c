@@ -5,8 +5,6 @@
 #include "base/text.h"
 #include "formats/proto_wire.h"
 
-#include <string.h>
-
 static bool has_control(const uint8_t *bytes, size_t size)
 {
     for (size_t i = 0; i < size; i++) {

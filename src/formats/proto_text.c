@@ -6,7 +6,6 @@
 #include "formats/proto_options.h"
 
 #include <ctype.h>
-#include <stdlib.h>
 #include <string.h>
 
 /* ---- enums ---- */

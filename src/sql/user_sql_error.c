@@ -24,7 +24,7 @@ bool user_sql_refuse(const struct user_sql *sql, const char *at, struct err *err
     return err_set(err, ERR_SETTINGS, 0, "%s:%d: %s", sql->file, sql_line_of(sql->text, at), words);
 }
 
-const char *user_sql_hint(const char *words)
+static const char *user_sql_hint(const char *words)
 {
     static const struct {
         const char *words, *hint;

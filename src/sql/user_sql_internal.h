@@ -189,9 +189,6 @@ MUST_CHECK bool user_sql_find(struct ledger *ledger, const char *name, char **ty
 bool user_sql_refuse(const struct user_sql *sql, const char *at, struct err *err,
                      const char *format, ...) __attribute__((format(printf, 4, 5)));
 
-/* What helps where SQLite's words don't; "" = nothing is known. */
-const char *user_sql_hint(const char *words);
-
 /* As user_sql_refuse, for what SQLite said of a statement last. */
 bool user_sql_error(const struct user_sql *sql, enum err_kind kind, struct sql_piece statement,
                     struct err *err);

@@ -14,6 +14,7 @@
 #include "base/text.h"
 #include "table/target/target.h"
 
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <search.h>
 #include <stdlib.h>
@@ -24,17 +25,10 @@ enum { DEFINITION_SHOWN = 300 }; /* bytes of it in a message */
 
 /* The ledger's views for people, which give way to a table of the user's. Each exists a second time
  * as oncesink_NAME. */
-static const char *const SHORT_VIEWS[] = {"batches", "events", "in_doubt",
-                                          "lag",     "totals", "set_aside_records"};
-
 static bool is_short_view(const char *name)
 {
-    for (size_t i = 0; i < sizeof(SHORT_VIEWS) / sizeof(SHORT_VIEWS[0]); i++) {
-        if (strcasecmp(SHORT_VIEWS[i], name) == 0) {
-            return true;
-        }
-    }
-    return false;
+    return fnmatch("@(batches|events|in_doubt|lag|totals|set_aside_records)", name,
+                   FNM_EXTMATCH | FNM_CASEFOLD) == 0;
 }
 
 static bool create_execute(struct user_sql *sql, struct sql_piece statement, struct err *err)

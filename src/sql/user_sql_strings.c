@@ -8,7 +8,6 @@
 #include <locale.h>
 #include <openssl/sha.h>
 #include <stdlib.h>
-#include <string.h>
 
 static void sha256_function(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
@@ -44,7 +43,6 @@ static regex_t *regexp_new(sqlite3_context *context, const char *pattern)
     regex_t *regex = mem_zero(sizeof(*regex));
     const char *odd;
     int code = pattern_compile(pattern, REG_NOSUB, regex, &odd);
-    char shown[TEXT_SHOWN_SIZE];
     char why[ERR_TEXT_MAX];
     char *words;
 
@@ -60,7 +58,7 @@ static regex_t *regexp_new(sqlite3_context *context, const char *pattern)
     } else {
         return regex;
     }
-    words = mem_print("REGEXP '%s': %s", text_shown(pattern, shown), why);
+    words = mem_print("REGEXP '%s': %s", TEXT_SHOWN(pattern), why);
     sqlite3_result_error(context, words, -1);
     free(words);
     return NULL;

@@ -8,8 +8,8 @@
  *     KEY descriptor        of Protobuf, where the text isn't enough */
 #include "job/serde/registry_schema.h"
 
-#include "base/log.h"
 #include "base/mem.h"
+#include "base/strbuf.h"
 #include "formats/json_writer.h"
 #include "formats/proto.h"
 
@@ -61,20 +61,12 @@ yyjson_val *registry_schema_answer(const struct registry_schema *schema)
 
 char *registry_schema_escape(const char *subject)
 {
-    static const char DIGITS[] = "0123456789ABCDEF";
-    char *escaped = mem_array(strlen(subject) + 1, 3);
-    char *end = escaped;
+    struct buffer escaped = {0};
 
     for (const unsigned char *at = (const unsigned char *)subject; *at != '\0'; at++) {
-        if (isalnum(*at) || strchr("-._~", *at) != NULL) {
-            *end++ = (char)*at;
-        } else {
-            *end++ = '%';
-            *end++ = DIGITS[*at >> 4];
-            *end++ = DIGITS[*at & 15];
-        }
+        strbuf_add(&escaped, isalnum(*at) || strchr("-._~", *at) != NULL ? "%c" : "%%%02X", *at);
     }
-    return escaped;
+    return strbuf_take(&escaped);
 }
 
 /* ---- the text in an answer ---- */

@@ -7,6 +7,7 @@
 #include "job/serde/schema_load.h"
 
 #include "base/mem.h"
+#include "base/strlist.h"
 #include "base/text.h"
 #include "formats/proto.h"
 
@@ -26,8 +27,7 @@ struct loading {
     size_t size;                               /* of all that was read */
     struct schema_file files[IMPORTS_MAX + 1]; /* each after its imports; owns the bytes */
     size_t count;
-    char *imports[IMPORTS_MAX]; /* that were looked for */
-    size_t import_count;
+    struct strlist imports; /* that were looked for */
     bool has_failed;
     struct err *err;
 };
@@ -105,15 +105,10 @@ static void loading_import(void *arg, const char *name)
     struct schema_file file = {0};
     char *path;
 
-    for (size_t i = 0; i < loading->import_count; i++) {
-        if (strcmp(loading->imports[i], name) == 0) {
-            return;
-        }
-    }
-    if (loading->has_failed) {
+    if (loading->has_failed || strlist_has(&loading->imports, name)) {
         return;
     }
-    if (loading->import_count == IMPORTS_MAX) {
+    if (loading->imports.count == IMPORTS_MAX) {
         loading->has_failed = true;
         err_set(loading->err, ERR_SETTINGS, 0,
                 "%s: at most %d imports are read; protoc --include_imports --descriptor_set_out "
@@ -121,7 +116,8 @@ static void loading_import(void *arg, const char *name)
                 loading->path, IMPORTS_MAX);
         return;
     }
-    file.name = loading->imports[loading->import_count++] = mem_text(name);
+    strlist_add(&loading->imports, mem_text(name));
+    file.name = loading->imports.items[loading->imports.count - 1];
     path = find_import(loading->path, name);
     if (path == NULL) {
         return;
@@ -174,9 +170,7 @@ struct schema *schema_load(const struct config_format *format, struct err *err)
     for (size_t i = 0; i < loading->count; i++) {
         free((void *)(uintptr_t)loading->files[i].at);
     }
-    for (size_t i = 0; i < loading->import_count; i++) {
-        free(loading->imports[i]);
-    }
+    strlist_deinit(&loading->imports);
     free(loading);
     free(path);
     return schema;

@@ -9,9 +9,7 @@ enum { MINUTE_S = 60, HOUR_S = 3600 };
 
 static void add_records(struct buffer *text, int64_t count)
 {
-    char number[NUMBER_SIZE];
-
-    strbuf_add(text, "%s record%s", text_number(count, number), count == 1 ? "" : "s");
+    strbuf_add(text, "%s record%s", TEXT_NUMBER(count), count == 1 ? "" : "s");
 }
 
 static void add_duration(struct buffer *text, double seconds)
@@ -31,14 +29,13 @@ char *run_progress_text(const struct run_progress *progress)
     const double done = (double)progress->offsets;
     const double left = (double)progress->left;
     struct buffer text = {0};
-    char rate[NUMBER_SIZE];
 
     assert(progress->left > 0);
     strbuf_add(&text, "%d%% done: ", (int)(100 * done / (done + left)));
     add_records(&text, progress->records);
     if (progress->offsets > 0 && progress->ms > 0) {
         strbuf_add(&text, ", %s a second, about ",
-                   text_number(progress->records * 1000 / progress->ms, rate));
+                   TEXT_NUMBER(progress->records * 1000 / progress->ms));
         add_duration(&text, seconds * left / done);
         strbuf_add(&text, " left");
     }
@@ -48,17 +45,16 @@ char *run_progress_text(const struct run_progress *progress)
 char *run_progress_last_text(const struct run_progress *progress)
 {
     struct buffer text = {0};
-    char number[NUMBER_SIZE];
 
     strbuf_add(&text, "%s: ", progress->left == 0 ? "reached the end" : "interrupted");
     add_records(&text, progress->records);
     strbuf_add(&text, " in ");
     add_duration(&text, (double)progress->ms / 1000);
     if (progress->set_aside > 0) {
-        strbuf_add(&text, ", %s set aside", text_number(progress->set_aside, number));
+        strbuf_add(&text, ", %s set aside", TEXT_NUMBER(progress->set_aside));
     }
     if (progress->left > 0) {
-        strbuf_add(&text, "; up to %s left for the next run", text_number(progress->left, number));
+        strbuf_add(&text, "; up to %s left for the next run", TEXT_NUMBER(progress->left));
     } else if (progress->left < 0) {
         strbuf_add(&text, "; how many are left for the next run isn't known");
     }

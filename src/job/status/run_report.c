@@ -80,7 +80,6 @@ void run_report_step(struct job *job, int64_t acknowledged)
 
 int64_t run_report_waiting(const struct job *job)
 {
-    char number[NUMBER_SIZE];
     int64_t waiting = 0;
     struct err ignored;
 
@@ -95,7 +94,7 @@ int64_t run_report_waiting(const struct job *job)
     if (waiting > 0) {
         log_warning("dead letters that wait: %s. No run reads them again by itself. To see why "
                     "they failed, and retry them: %s",
-                    text_number(waiting, number), advice_command("retry").text);
+                    TEXT_NUMBER(waiting), advice_command("retry").text);
     }
     return waiting;
 }
@@ -112,14 +111,13 @@ static void advise_query(const struct job *job, struct buffer *line)
             char *path = advice_path(job->runtime.config->ledger_path);
             char *query = mem_print("SELECT * FROM %s LIMIT 10", targets->items[i]->sql_name);
             char *word = text_shell_word(query);
-            char number[NUMBER_SIZE];
             struct err ignored;
             int64_t rows = 0;
 
             strbuf_add(line, ". To look inside: sqlite3 -box %s %s #", path, word);
             if (filled_tables_count_rows(job->runtime.ledger, targets->items[i]->name, "1",
                                          COUNTED_ROWS_MAX, &rows, &ignored)) {
-                strbuf_add(line, " rows in this table: %s%s", text_number(rows, number),
+                strbuf_add(line, " rows in this table: %s%s", TEXT_NUMBER(rows),
                            rows == COUNTED_ROWS_MAX ? " or more" : "");
             }
             free(word);
@@ -155,7 +153,6 @@ void run_report_end(struct job *job, bool ok, struct err *err)
     if (ok) {
         const int64_t waiting = run_report_waiting(job);
         char end[CONFIG_TIME_SIZE];
-        char number[NUMBER_SIZE];
 
         if (job->options->end_time_ms >= 0) {
             strbuf_add(&line, "; the end time was %s",
@@ -163,10 +160,10 @@ void run_report_end(struct job *job, bool ok, struct err *err)
         }
         advise_query(job, &line);
         if (job->database != NULL && status->run.rows > 0) {
-            strbuf_add(&line, "; row changes: %s", text_number(status->run.rows, number));
+            strbuf_add(&line, "; row changes: %s", TEXT_NUMBER(status->run.rows));
         }
         if (waiting > 0) {
-            strbuf_add(&line, "; waiting dead letters: %s", text_number(waiting, number));
+            strbuf_add(&line, "; waiting dead letters: %s", TEXT_NUMBER(waiting));
         }
         log_notice("%s%s", text, strbuf_text(&line));
     } else {
