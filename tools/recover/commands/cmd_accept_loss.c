@@ -123,14 +123,11 @@ static bool is_lost(const void *arg, const struct survey_partition *partition)
 
 static void tell_input(struct survey *survey, const struct survey_partition *partition)
 {
-    char from[NUMBER_SIZE];
-    char until[NUMBER_SIZE];
-
     answer_add(&survey->answer,
                "%s[%d] has lost its records from offset %s to %s. The job goes on without "
                "those that it still needs.",
-               partition->topic, (int)partition->partition, text_number(partition->from, from),
-               text_number(partition->until - 1, until));
+               partition->topic, (int)partition->partition, TEXT_NUMBER(partition->from),
+               TEXT_NUMBER(partition->until - 1));
     answer_count_add(&survey->answer.lost, partition->until - partition->from);
 }
 

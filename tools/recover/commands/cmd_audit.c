@@ -124,14 +124,12 @@ static void tell_progress(struct reading *reading, const struct survey_partition
 {
     const struct survey_side *outputs = &reading->survey->partitions[SIDE_OUTPUTS];
     int64_t now_ms = clock_monotonic_ms();
-    char at[NUMBER_SIZE];
-    char end[NUMBER_SIZE];
 
     if (now_ms - reading->told_ms >= TELL_EVERY_MS) {
         reading->told_ms = now_ms;
         fprintf(stderr, "%s[%d], partition %zu of %zu: at offset %s of %s\n", output->topic,
                 (int)output->partition, (size_t)(output - outputs->items) + 1, outputs->count,
-                text_number(offset, at), text_number(output->log[OFFSET_LOG_END], end));
+                TEXT_NUMBER(offset), TEXT_NUMBER(output->log[OFFSET_LOG_END]));
     }
 }
 
@@ -389,10 +387,6 @@ static bool judge_database(struct survey *survey, struct result *result, struct 
 
 static void print_result(const struct audit *audit, const struct result *result)
 {
-    char there[NUMBER_SIZE];
-    char records[NUMBER_SIZE];
-    char number[NUMBER_SIZE];
-
     if (audit->count == 0) {
         puts("the ledger has no settled batch to look for");
         return;
@@ -402,12 +396,12 @@ static void print_result(const struct audit *audit, const struct result *result)
     }
     printf("batches %" PRId64 " to %" PRId64 ": %s there exactly once, with %s records%s\n",
            audit->first, audit->first + (int64_t)audit->count - 1,
-           result->there == (int64_t)audit->count ? "all are" : text_number(result->there, there),
-           text_number(result->records, records),
+           result->there == (int64_t)audit->count ? "all are" : TEXT_NUMBER(result->there),
+           TEXT_NUMBER(result->records),
            result->has_database ? " (topics only; rows aren't read)" : "");
     if (result->different > 0) {
-        printf("%s differ, the first is batch %" PRId64 "\n",
-               text_number(result->different, number), result->first_different);
+        printf("%s differ, the first is batch %" PRId64 "\n", TEXT_NUMBER(result->different),
+               result->first_different);
     } else if (result->database_batch >= 0) {
         printf("the database has the rows up to batch %" PRId64 ", as the ledger says\n",
                result->database_batch);
@@ -419,11 +413,11 @@ static void print_result(const struct audit *audit, const struct result *result)
     if (result->untold > 0) {
         printf("%s can't be told, the last is batch %" PRId64
                ": outputs don't have all their records any more, or the records have no headers\n",
-               text_number(result->untold, number), result->last_untold);
+               TEXT_NUMBER(result->untold), result->last_untold);
     }
     if (audit->behind > 0 && result->different == 0) {
         printf("%s records come after newer ones, as oncesink-recover replay leaves them\n",
-               text_number(audit->behind, number));
+               TEXT_NUMBER(audit->behind));
     }
 }
 

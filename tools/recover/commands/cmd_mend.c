@@ -259,9 +259,8 @@ static bool mend_topics(struct mending *it, struct err *err)
         return err->kind == ERR_DECISION;
     }
     for (size_t i = 0; i < inputs->count; i++) {
-        if (inputs->items[i].is_named && inputs->items[i].is_other &&
-            !strlist_has(&others, inputs->items[i].topic)) {
-            strlist_add(&others, mem_text(inputs->items[i].topic));
+        if (inputs->items[i].is_named && inputs->items[i].is_other) {
+            strlist_add_once(&others, mem_text(inputs->items[i].topic));
         }
     }
     /* A newer ledger may have read the new topic already. */

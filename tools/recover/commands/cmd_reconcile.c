@@ -229,7 +229,6 @@ static bool conclude_level(struct reconstruct *it, bool copy, struct err *err)
 
 static void tell_again(const struct reconstruct *it, char text[128])
 {
-    char number[NUMBER_SIZE];
     bool lost = it->survey->config->provenance != PROVENANCE_HEADERS;
 
     for (size_t i = 0; i < it->scan.evidence.output_count; i++) {
@@ -240,7 +239,7 @@ static void tell_again(const struct reconstruct *it, char text[128])
     if (it->scan.newer > 0 || lost) {
         snprintf(text, 128,
                  ", and %s%s output records that were delivered since come a second time",
-                 lost ? "at least " : "the ", text_number(it->scan.newer, number));
+                 lost ? "at least " : "the ", TEXT_NUMBER(it->scan.newer));
     }
 }
 

@@ -56,14 +56,13 @@ static bool watch_choose(struct compare *compare)
 static int64_t watch_pause_ms(struct watch_state *state, const struct diff_table *table)
 {
     int64_t pause_ms = state->pause_ms;
-    char shown[TEXT_SHOWN_SIZE];
 
     if (pause_ms == REPAIR_PAUSE_MS) {
         fprintf(stderr,
                 "oncesink-recover: %s differs again after its repair, so --watch gives it a pause "
                 "that doubles, from a minute to a day. Something else may write to the copy, "
                 "or the connector may round or change a column\n",
-                text_shown(table->name, shown));
+                TEXT_SHOWN(table->name));
     }
     if (pause_ms < DAY_MS) {
         state->pause_ms = pause_ms == 0 ? REPAIR_PAUSE_MS : 2 * pause_ms;

@@ -23,7 +23,6 @@
 #include "kafka/record_headers.h"
 #include "recover/survey/outdated.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -194,12 +193,9 @@ static void add_unsendable(struct replay *replay, const struct survey_partition 
                            const struct survey_partition *output, int64_t from, int64_t until,
                            const char *why)
 {
-    char first[NUMBER_SIZE];
-    char last[NUMBER_SIZE];
-
     answer_add(&replay->unsendable, "%s[%d] offsets %s to %s can't be sent to %s[%d] again: %s.",
-               input->topic, (int)input->partition, text_number(from, first),
-               text_number(until - 1, last), output->topic, (int)output->partition, why);
+               input->topic, (int)input->partition, TEXT_NUMBER(from), TEXT_NUMBER(until - 1),
+               output->topic, (int)output->partition, why);
     answer_count_add(&replay->survey->answer.lost, until - from);
 }
 
@@ -480,7 +476,6 @@ static bool check_job(const struct survey *survey, struct err *err)
 static bool replay_losses(struct replay *replay, struct replay_sender **sender_out, struct err *err)
 {
     struct survey *survey = replay->survey;
-    char number[NUMBER_SIZE];
     int64_t sent = 0;
 
     if (!losses_find(survey, &replay->losses, "What can be sent again is sent again.", err)) {
@@ -504,7 +499,7 @@ static bool replay_losses(struct replay *replay, struct replay_sender **sender_o
     answer_add(&survey->answer,
                survey->line.yes ? "%s records were sent again."
                                 : "For this, %s input records are looked through.",
-               text_number(survey->line.yes ? sent : replay->left, number));
+               TEXT_NUMBER(survey->line.yes ? sent : replay->left));
     return true;
 }
 

@@ -22,7 +22,6 @@
 #include "base/strbuf.h"
 #include "recover/commands/resolve_outputs.h"
 
-#include "base/mem.h"
 #include "job/core/checkpoint.h"
 
 #include <inttypes.h>
@@ -57,18 +56,16 @@ static void describe_output(const struct resolving *it, size_t index)
     enum assumption assume = it->survey->line.assume;
     bool open = found->untold > 0 && assume == ASSUME_NOTHING;
     int64_t left = resolve_count_left(it, index, open ? ASSUME_MISSING : assume);
-    char number[NUMBER_SIZE];
     char gone[96] = "is empty now";
     char last[64] = "";
 
     if (found->is_compacted && log[OFFSET_LOG_START] <= output->place) {
         snprintf(gone, sizeof(gone), "has lost at most %s records to compaction",
-                 text_number(resolve_count_lacking(it, index), number));
+                 TEXT_NUMBER(resolve_count_lacking(it, index)));
     } else if (log[OFFSET_LOG_START] <= output->place) {
         snprintf(gone, sizeof(gone), "has records that can't be told apart");
     } else if (log[OFFSET_LOG_START] < log[OFFSET_LOG_END]) {
-        snprintf(gone, sizeof(gone), "begins at offset %s now",
-                 text_number(log[OFFSET_LOG_START], number));
+        snprintf(gone, sizeof(gone), "begins at offset %s now", TEXT_NUMBER(log[OFFSET_LOG_START]));
     }
     if (open) {
         snprintf(last, sizeof(last), " with --assume missing, and %s with --assume delivered",
@@ -78,7 +75,7 @@ static void describe_output(const struct resolving *it, size_t index)
                "%s[%d] %s. The next start sends %s%s records of batch %" PRId64 "%s.",
                output->topic, (int)output->partition, gone,
                left > 0 && left == resolve_count_planned(it) ? "all " : "",
-               left == 0 ? "no" : text_number(left, number), it->survey->batch.number, last);
+               left == 0 ? "no" : TEXT_NUMBER(left), it->survey->batch.number, last);
 }
 
 /* No more records can have arrived unseen than the log lacks offsets. Where keys choose the
@@ -90,8 +87,6 @@ static void warn_of_delivered(const struct resolving *it, size_t index)
     int64_t lacking = resolve_count_lacking(it, index);
     int64_t open = resolve_count_left(it, index, ASSUME_MISSING) -
                    resolve_count_left(it, index, ASSUME_DELIVERED);
-    char given_up[NUMBER_SIZE];
-    char arrived[NUMBER_SIZE];
 
     if (it->survey->line.assume != ASSUME_MISSING && open > lacking &&
         (batch->is_staged || batch->definition.partitioner != PARTITIONER_KEY ||
@@ -99,7 +94,7 @@ static void warn_of_delivered(const struct resolving *it, size_t index)
         answer_add(&it->survey->answer,
                    "--assume delivered may lose records: it gives up %s offsets, and at most %s "
                    "records can have been in %s[%d].",
-                   text_number(open, given_up), text_number(lacking, arrived), partition->topic,
+                   TEXT_NUMBER(open), TEXT_NUMBER(lacking), partition->topic,
                    (int)partition->partition);
     }
 }

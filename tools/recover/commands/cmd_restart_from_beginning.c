@@ -201,10 +201,9 @@ static void tell_inputs_and_tables(const struct restarting *it)
     }
     for (size_t i = 0; i < it->tables.count; i++) {
         const struct filled_table *table = &it->tables.items[i];
-        char rows[NUMBER_SIZE];
 
         answer_add(&it->survey->answer, "The table %s loses its %s rows%s.", table->name,
-                   text_number(table->rows, rows),
+                   TEXT_NUMBER(table->rows),
                    table->has_changed ? ", and is made anew, as its definition has changed" : "");
     }
     if (it->survey->database.found.written.batch > 0) {
@@ -261,7 +260,6 @@ static bool tell_outputs(struct survey *survey, bool *has_out, struct err *err)
     struct ledger_figures figures = {0};
     int64_t followed_ms = 0;
     bool is_new;
-    char number[NUMBER_SIZE];
 
     if (!ledger_figures(survey->ledger, &figures, err) ||
         !ledger_followed_when(survey->ledger, &followed_ms, err)) {
@@ -279,7 +277,7 @@ static bool tell_outputs(struct survey *survey, bool *has_out, struct err *err)
         answer_add(&survey->answer,
                    "The output topics keep %s %s records%s. What the job sends again is there "
                    "twice then.",
-                   is_new ? "their" : "the", text_number(figures.outputs, number),
+                   is_new ? "their" : "the", TEXT_NUMBER(figures.outputs),
                    is_new ? "" : " that the job has sent");
     }
     return true;

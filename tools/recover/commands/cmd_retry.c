@@ -51,10 +51,8 @@ static struct ledger_record record_of(const struct command_line_offset *given)
 
 static void tell_reason(struct retrying *it, const char *reason, int64_t count)
 {
-    char number[NUMBER_SIZE];
-
     if (it->reasons++ < REASONS_SHOWN) {
-        answer_add(&it->survey->answer, "%s: %s", text_number(count, number), reason);
+        answer_add(&it->survey->answer, "%s: %s", TEXT_NUMBER(count), reason);
     }
 }
 
@@ -292,18 +290,16 @@ static void tell_errors(const struct retrying *it)
                     "their records again since, or they had bytes that are no text"},
         {it->others, "left out, as this job hasn't set them aside"},
     };
-    char number[NUMBER_SIZE];
 
     for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++) {
         if (lines[i].records > 0) {
-            answer_add(&it->survey->answer, "%s: %s", text_number(lines[i].records, number),
-                       lines[i].what);
+            answer_add(&it->survey->answer, "%s: %s", TEXT_NUMBER(lines[i].records), lines[i].what);
         }
     }
     if (it->is_full) {
         answer_add(&it->survey->answer,
                    "There are more. One call takes %s: call it again for the next ones.",
-                   text_number(RETRY_ERRORS_MAX, number));
+                   TEXT_NUMBER(RETRY_ERRORS_MAX));
     }
 }
 
@@ -311,18 +307,17 @@ static void tell_retry(const struct retrying *it)
 {
     struct survey *survey = it->survey;
     int64_t records = it->records + it->wanted;
-    char number[NUMBER_SIZE];
 
     tell_errors(it);
     if (records > 0) {
         answer_add(&survey->answer,
                    "The next start puts %s record%s through the SQL, before it reads others.",
-                   text_number(records, number), records == 1 ? "" : "s");
+                   TEXT_NUMBER(records), records == 1 ? "" : "s");
     }
     if (it->rows > 0) {
         answer_add(&survey->answer,
                    "The next start retries %s refused row%s, before it reads other records.",
-                   text_number(it->rows, number), it->rows == 1 ? "" : "s");
+                   TEXT_NUMBER(it->rows), it->rows == 1 ? "" : "s");
     }
     survey->answer.nothing = records + it->rows == 0;
     if (survey->answer.nothing) {

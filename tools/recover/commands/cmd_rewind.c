@@ -304,7 +304,6 @@ static void tell_effect(struct survey *survey, int64_t offsets)
     /* Tables may have been restored without the job's row. */
     bool may_have_rows =
         survey->line.to_batch == 1 || survey->line.to_batch <= database->found.written.batch;
-    char number[NUMBER_SIZE];
 
     if (survey->partitions[SIDE_INPUTS].count == 0) {
         answer_add(&survey->answer, "%s",
@@ -320,7 +319,7 @@ static void tell_effect(struct survey *survey, int64_t offsets)
         return;
     }
     answer_add(&survey->answer, "Up to %s records are sent again. What is in the outputs stays.",
-               text_number(offsets + outdated_count(survey), number));
+               TEXT_NUMBER(offsets + outdated_count(survey)));
     if (database->fills_only_database && may_have_rows) {
         answer_add(
             &survey->answer,

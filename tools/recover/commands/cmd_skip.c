@@ -8,6 +8,7 @@
  *
  * jump.c has --to, --to-time and --to-end, and shared_marks.c a shared job without a ledger. */
 #include "recover/commands/jump.h"
+#include "config/config_inputs.h"
 #include "recover/survey/shared_database.h"
 #include "recover/survey/shared_marks.h"
 
@@ -16,8 +17,6 @@
 #include "ledger/ledger_edit.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
-#include <string.h>
 
 static const struct command_line_usage USAGE = {
     .doc = "Gives up one record on which the job stops: an output refuses it, the SQL fails on it, "
@@ -41,10 +40,8 @@ static bool refuse_topic(const struct survey *survey, struct err *err)
 
     for (size_t i = 0; config_stages_batches(config) && !is_error && i < config->input_topics.count;
          i++) {
-        char *errors = config_topic_name(config->error_topic, config->input_topics.items[i]);
-
-        is_error = strcmp(errors, record->topic) == 0;
-        free(errors);
+        is_error = config_inputs_leads_to(config->error_topic, config->input_topics.items[i],
+                                          record->topic);
     }
     if (!is_error) {
         return err_set(err, ERR_USAGE, 0, "the job has never read %s[%d]", record->topic,
@@ -137,9 +134,8 @@ static bool check_not_processed(const struct survey *survey, int64_t next_offset
 static bool skip_record(struct survey *survey, struct err *err)
 {
     const struct command_line_offset *record = &survey->line.record;
-    int64_t at;
+    int64_t at = ledger_inputs_find(&survey->inputs, record->topic, record->partition);
 
-    at = ledger_inputs_find(&survey->inputs, record->topic, record->partition);
     if (at < 0) {
         return refuse_topic(survey, err);
     }

@@ -73,11 +73,9 @@ static const char *find_companion(const struct survey *survey, const char *topic
 {
     for (size_t i = 0; i < survey->config->input_topics.count; i++) {
         const char *other = survey->config->input_topics.items[i];
-        char *to = config_topic_name(survey->config->output_topic, other);
-        bool same = strcmp(other, topic) != 0 && strcmp(to, output) == 0;
 
-        free(to);
-        if (same) {
+        if (strcmp(other, topic) != 0 &&
+            config_inputs_leads_to(survey->config->output_topic, other, output)) {
             return other;
         }
     }

@@ -27,10 +27,7 @@ void compare_tell(struct compare *compare, const char *format, ...)
 static void compare_on_progress(void *arg, const struct diff_table *table, const char *step,
                                 int64_t done, int64_t all)
 {
-    char shown[TEXT_SHOWN_SIZE];
-
-    compare_tell(arg, "%s: %s, %d%%", text_shown(table->name, shown), step,
-                 (int)(100 * done / all));
+    compare_tell(arg, "%s: %s, %d%%", TEXT_SHOWN(table->name), step, (int)(100 * done / all));
 }
 
 bool compare_init(struct compare *compare, struct survey *survey, bool is_repair, struct err *err)

@@ -64,12 +64,11 @@ static void report_print(const char *text)
 static void result_add_counts(struct buffer *result, const int64_t counts[DIFF_KINDS],
                               const char *const words[DIFF_KINDS])
 {
-    char number[NUMBER_SIZE];
     const char *between = "";
 
     for (enum diff_kind kind = 0; kind < DIFF_KINDS; kind++) {
         if (counts[kind] > 0) {
-            strbuf_add(result, "%s%s %s", between, text_number(counts[kind], number), words[kind]);
+            strbuf_add(result, "%s%s %s", between, TEXT_NUMBER(counts[kind]), words[kind]);
             between = ", ";
         }
     }
@@ -78,11 +77,8 @@ static void result_add_counts(struct buffer *result, const int64_t counts[DIFF_K
 static void result_add_count(struct buffer *result, int64_t count, const char *noun,
                              const char *what)
 {
-    char number[NUMBER_SIZE];
-
     if (count > 0) {
-        strbuf_add(result, "; %s %s%s %s", text_number(count, number), noun, count == 1 ? "" : "s",
-                   what);
+        strbuf_add(result, "; %s %s%s %s", TEXT_NUMBER(count), noun, count == 1 ? "" : "s", what);
     }
 }
 
@@ -275,14 +271,13 @@ static void report_others(const struct compare *compare)
 static void report_text(const struct compare *compare)
 {
     const struct diff *diff = compare->diff;
-    char number[NUMBER_SIZE];
     int width = (int)strlen("table  rows");
     size_t unproven = report_count(diff, VERDICT_UNPROVEN);
     int64_t planned = 0;
 
     for (size_t i = 0; i < diff->count; i++) {
         const struct diff_table *table = &diff->tables[i];
-        int size = (int)(strlen(table->name) + 2 + strlen(text_number(table->rows, number)));
+        int size = (int)(strlen(table->name) + 2 + strlen(TEXT_NUMBER(table->rows)));
 
         width = table->is_chosen && size > width ? size : width;
     }
@@ -293,7 +288,7 @@ static void report_text(const struct compare *compare)
 
         if (table->is_chosen) {
             strbuf_add(&line, "%s%*s  ", table->name, width - (int)strlen(table->name),
-                       table_is_judged(table) ? text_number(table->rows, number) : "");
+                       table_is_judged(table) ? TEXT_NUMBER(table->rows) : "");
             result_add(&line, table);
             report_print(line.at);
             buffer_deinit(&line);
@@ -471,9 +466,8 @@ int compare_report(struct compare *compare)
                      verdict_of(table) == VERDICT_UNPROVEN;
         if (table->err.kind != ERR_NONE) {
             struct err err = table->err;
-            char shown[TEXT_SHOWN_SIZE];
 
-            err_wrap(&err, "%s", text_shown(table->name, shown));
+            err_wrap(&err, "%s", TEXT_SHOWN(table->name));
             code = command_line_failed(&err);
         } else if (code == 0 && table_is_refused(compare, table)) {
             code = err_exit_code(ERR_DECISION);

@@ -205,7 +205,6 @@ static int64_t jump_tell_ranges(struct survey *survey)
 static void jump_tell(struct survey *survey)
 {
     const int64_t offsets = jump_tell_ranges(survey);
-    char number[NUMBER_SIZE];
 
     survey->answer.nothing = offsets == 0;
     if (survey->answer.nothing) {
@@ -222,7 +221,7 @@ static void jump_tell(struct survey *survey)
     answer_count_add(&survey->answer.lost, offsets);
     answer_add(&survey->answer,
                "Up to %s records are given up, without dead letters. What is in the %s stays.",
-               text_number(offsets, number), survey->stages_batches ? "tables" : "outputs");
+               TEXT_NUMBER(offsets), survey->stages_batches ? "tables" : "outputs");
     if (survey->config->output_table != NULL && survey->config->database != NULL) {
         answer_add(&survey->answer,
                    "If they are change events, the tables will differ from their source. To fix "

@@ -21,6 +21,7 @@
 
 #include "base/advice.h"
 #include "base/mem.h"
+#include "config/config_inputs.h"
 #include "job/sharing/last_copies.h"
 #include "kafka/record_headers.h"
 #include "kafka/route.h"
@@ -72,14 +73,12 @@ static bool may_reach(const struct survey *survey, const struct survey_partition
                       const struct survey_partition *output)
 {
     const struct config *config = survey->config;
-    char *topic = config_topic_name(output->is_error ? config->error_topic : config->output_topic,
-                                    input->topic);
-    bool is_there = strcmp(topic, output->topic) == 0;
+    const char *form = output->is_error ? config->error_topic : config->output_topic;
 
-    free(topic);
-    return is_there && (output->is_error || config->partitioner == PARTITIONER_KEY ||
-                        route_partition(PARTITIONER_SAME, input->partition, NULL, 0,
-                                        output->info->partitions) == output->partition);
+    return config_inputs_leads_to(form, input->topic, output->topic) &&
+           (output->is_error || config->partitioner == PARTITIONER_KEY ||
+            route_partition(PARTITIONER_SAME, input->partition, NULL, 0,
+                            output->info->partitions) == output->partition);
 }
 
 static bool is_reached(const void *arg, const struct survey_partition *output)

@@ -22,8 +22,6 @@ static void warn_of_offsets(const struct replay *replay, size_t index, bool has_
     const struct ledger_beginning *began = &replay->beginnings[index];
     int64_t until = replay_settled_until(replay, index);
     bool has_none_left = false;
-    char from[NUMBER_SIZE];
-    char last[NUMBER_SIZE];
 
     for (size_t o = 0; o < outputs->count; o++) {
         has_none_left |=
@@ -41,7 +39,7 @@ static void warn_of_offsets(const struct replay *replay, size_t index, bool has_
                    "%s[%d] begins at offset %s in this ledger. If the job has copied earlier "
                    "records, with another ledger, before this one was restored or after a rewind, "
                    "this call doesn't send them.",
-                   input->topic, (int)input->partition, text_number(began->offset, from));
+                   input->topic, (int)input->partition, TEXT_NUMBER(began->offset));
     }
     /* The ledger may be younger than the job, whose earlier records the input may lack, too. */
     if (began->after_batch == 0 && has_none_left && has_followed) {
@@ -51,8 +49,8 @@ static void warn_of_offsets(const struct replay *replay, size_t index, bool has_
         answer_add(&survey->answer,
                    "%s[%d] offsets %s to %s may still be missing: the group has passed them, but "
                    "this ledger hasn't. Repeat it with each ledger.",
-                   input->topic, (int)input->partition, text_number(until, from),
-                   text_number(input->mark.offset - 1, last));
+                   input->topic, (int)input->partition, TEXT_NUMBER(until),
+                   TEXT_NUMBER(input->mark.offset - 1));
         answer_count_add(&survey->answer.lost, input->mark.offset - until);
     }
 }

@@ -69,7 +69,6 @@ bool resolve_group(struct survey *survey, int64_t records, struct err *err)
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     const int64_t batch = survey->batch.number;
     enum assumption assume = survey->line.assume;
-    char number[NUMBER_SIZE];
     char sent[96] = "none of it";
     bool marked = false;
     bool told = false;
@@ -103,7 +102,7 @@ bool resolve_group(struct survey *survey, int64_t records, struct err *err)
             assume == ASSUME_MISSING ? &survey->answer.duplicated : &survey->answer.lost, records);
     }
     if (assume != ASSUME_DELIVERED) {
-        snprintf(sent, sizeof(sent), "all %s records of it", text_number(records, number));
+        snprintf(sent, sizeof(sent), "all %s records of it", TEXT_NUMBER(records));
     }
     answer_add(&survey->answer,
                "Nothing tells what of batch %" PRId64 " was delivered: group '%s' has no offsets, "

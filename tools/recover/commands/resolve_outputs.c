@@ -8,7 +8,6 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 size_t resolve_count_sources(const struct resolving *it)
 {

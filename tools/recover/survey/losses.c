@@ -108,8 +108,6 @@ static void losses_list(struct survey *survey, const struct stored_losses *store
                         struct losses *losses, const char *what_next)
 {
     const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
-    char from[NUMBER_SIZE];
-    char until[NUMBER_SIZE];
 
     survey_keep(survey, SIDE_OUTPUTS, is_lost, NULL);
     losses->items = mem_array(outputs->count, sizeof(*losses->items));
@@ -125,7 +123,7 @@ static void losses_list(struct survey *survey, const struct stored_losses *store
             answer_add(&survey->answer,
                        "%s[%d] has lost what the job had committed last, up to offset %s: "
                        "only a consumer with isolation.level=read_uncommitted gets it. %s",
-                       loss->topic, (int)loss->partition, text_number(loss->found_offset, until),
+                       loss->topic, (int)loss->partition, TEXT_NUMBER(loss->found_offset),
                        what_next);
             continue;
         }
@@ -139,8 +137,7 @@ static void losses_list(struct survey *survey, const struct stored_losses *store
         answer_add(&survey->answer,
                    "%s[%d] %s what the job had written there from offset %s to %s. %s", loss->topic,
                    (int)loss->partition, losses->moved ? "is on another cluster now, without" : how,
-                   text_number(loss->found_offset, from),
-                   text_number(loss->known_offset - 1, until), what_next);
+                   TEXT_NUMBER(loss->found_offset), TEXT_NUMBER(loss->known_offset - 1), what_next);
     }
     if (losses->moved && outputs->count == 0) {
         answer_add(&survey->answer, "The outputs are on another cluster now.");

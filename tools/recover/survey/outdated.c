@@ -13,7 +13,6 @@
 #include "protocol/verdicts.h"
 #include "recover/survey/evidence_scan.h"
 
-#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 

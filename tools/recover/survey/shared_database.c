@@ -19,11 +19,10 @@ struct wanting {
 static void wanting_take(void *arg, const char *reason, int64_t count)
 {
     struct wanting *wanting = arg;
-    char number[NUMBER_SIZE];
 
     wanting->records += count;
     if (wanting->reasons++ < REASONS_SHOWN) {
-        answer_add(&wanting->survey->answer, "%s: %s", text_number(count, number), reason);
+        answer_add(&wanting->survey->answer, "%s: %s", TEXT_NUMBER(count), reason);
     }
 }
 
@@ -58,7 +57,6 @@ static bool wanting_choose(struct wanting *wanting, bool want, struct err *err)
 bool shared_retry(struct survey *survey, struct err *err)
 {
     struct wanting wanting = {.survey = survey};
-    char number[NUMBER_SIZE];
 
     if (survey->config->database == NULL) {
         return err_set(
@@ -86,7 +84,7 @@ bool shared_retry(struct survey *survey, struct err *err)
         answer_add(&survey->answer,
                    "The job retries %s of the entries of oncesink_set_aside, before it reads other "
                    "records. What fails again stays there.",
-                   text_number(wanting.records, number));
+                   TEXT_NUMBER(wanting.records));
     }
     return true;
 }

@@ -11,7 +11,6 @@
 #include "job/guards/patterns.h"
 #include "kafka/client_cluster.h"
 #include "kafka/route.h"
-#include "ledger/ledger_edit.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
