@@ -69,7 +69,7 @@ def test_repair_keeps_the_rows_that_a_renamed_field_marks_as_deleted(drift):
 def test_compare_names_what_the_mapping_leaves_out(drift):
     drift.create("users", "id int PRIMARY KEY, name text, pin text", "(1, 'a', '1')")
     drift.create("orders", "id int PRIMARY KEY, cents int", "(1, 100)")
-    drift.set(output__table__include="users.name")
+    drift.set(output__table__include="users.name, orders.id")
     drift.run_job()
     lines = drift.recover("compare").text.splitlines()
     assert "public.users: output.table.include leaves out pin" in lines
