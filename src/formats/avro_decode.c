@@ -31,7 +31,8 @@ struct decoder {
 
 static bool decode(struct decoder *in, const struct avro_type *type);
 
-/* false, as the analyzer of clang can see. */
+/* false, as the analyzer of clang can see. No text quotes a value, or a number that may be a
+ * misread one: its field may be excluded. */
 #define FAULT(in, ...) ((void)err_set((in)->err, ERR_CONTENT, 0, __VA_ARGS__), false)
 
 /* ---- what numbers and sizes are made of ---- */
@@ -73,8 +74,7 @@ static bool take_bytes(struct decoder *in, const struct avro_type *type, const u
         return false;
     }
     if (size < 0 || size > in->end - in->at) {
-        return FAULT(in, "it should have %" PRId64 " bytes, and %td are left", size,
-                     in->end - in->at);
+        return FAULT(in, "its size is wrong for the %td bytes that are left", in->end - in->at);
     }
     *bytes_out = in->at;
     *size_out = (size_t)size;
@@ -241,7 +241,7 @@ static bool decode_boolean(struct decoder *in)
         return FAULT(in, "the bytes end here");
     }
     if (*in->at > 1) {
-        return FAULT(in, "%u is neither true nor false", *in->at);
+        return FAULT(in, "is neither true nor false");
     }
     buffer_put(in->json, *in->at == 1 ? "true" : "false", *in->at == 1 ? 4 : 5);
     in->at++;
@@ -256,7 +256,7 @@ static bool decode_integer(struct decoder *in, bool is_int)
         return false;
     }
     if (is_int && (number < INT32_MIN || number > INT32_MAX)) {
-        return FAULT(in, "%" PRId64 " has more than 32 bits", number);
+        return FAULT(in, "has more than 32 bits");
     }
     json_put_int(in->json, number);
     return true;
@@ -274,7 +274,7 @@ static bool take_part(struct decoder *in, const struct avro_type *type,
         return false;
     }
     if (number < 0 || number >= type->count) {
-        return FAULT(in, "%" PRId64 " is none of the %" PRIu32 " %s", number, type->count,
+        return FAULT(in, "is none of the %" PRIu32 " %s", type->count,
                      type->kind == AVRO_ENUM ? "symbols" : "types of a union");
     }
     *part_out = &type->parts[number];
@@ -319,7 +319,7 @@ static bool decode_record(struct decoder *in, const struct avro_type *type)
 }
 
 /* A map's key or an array's next value. */
-static bool decode_item(struct decoder *in, const struct avro_type *type, uint64_t index)
+static bool decode_item(struct decoder *in, const struct avro_type *type)
 {
     static const struct avro_type KEY = {.kind = AVRO_STRING};
     const uint8_t *key = NULL;
@@ -329,21 +329,12 @@ static bool decode_item(struct decoder *in, const struct avro_type *type, uint64
     buffer_put(in->json, ",", 1);
     if (type->kind == AVRO_MAP) {
         if (!take_bytes(in, &KEY, &key, &size) || !put_string(in, key, size)) {
-            json_trail_index(&in->trail, index);
             return false;
         }
         json_map_note_key(&in->keys, in->json, start);
         buffer_put(in->json, ":", 1);
     }
-    if (!decode(in, type->parts[0].type)) {
-        if (type->kind == AVRO_MAP) {
-            json_trail_name(&in->trail, (const char *)key, size);
-        } else {
-            json_trail_index(&in->trail, index);
-        }
-        return false;
-    }
-    return true;
+    return decode(in, type->parts[0].type);
 }
 
 /* Items come in blocks, and an empty block ends them. If the number of items is negative, the
@@ -362,9 +353,14 @@ static bool decode_items(struct decoder *in, const struct avro_type *type)
             return false;
         }
         for (uint64_t left = count < 0 ? 0 - (uint64_t)count : (uint64_t)count; left > 0; left--) {
-            if (!check_size(in) || !decode_item(in, type, index++)) {
+            if (!check_size(in)) {
                 return false;
             }
+            if (!decode_item(in, type)) {
+                json_trail_index(&in->trail, index); /* also in a map, whose keys are values */
+                return false;
+            }
+            index++;
         }
     } while (count != 0);
     json_map_end(&in->keys, first_key, in->json);

@@ -157,17 +157,17 @@ static void damaged_bytes_are_refused_and_their_place_is_named(void **state)
         {"'long'", "", "! the bytes end here"},
         {"'long'", "80", "! the bytes end here"},
         {"'long'", "ffffffffffffffffffff01", "! a number has more than 64 bits"},
-        {"'int'", "80808080808080808001", "! 4611686018427387904 has more than 32 bits"},
+        {"'int'", "80808080808080808001", "! has more than 32 bits"},
         {"'int'", "0200", "! 1 bytes follow the last value"},
-        {"'boolean'", "02", "! 2 is neither true nor false"},
+        {"'boolean'", "02", "! is neither true nor false"},
         {"'double'", "00000000", "! the bytes end here"},
-        {"'string'", "0a61", "! it should have 5 bytes, and 1 are left"},
-        {"'string'", "01", "! it should have -1 bytes, and 0 are left"},
-        {"['null','int']", "04", "! 2 is none of the 2 types of a union"},
-        {"{'type':'enum','name':'E','symbols':['A']}", "01", "! -1 is none of the 1 symbols"},
+        {"'string'", "0a61", "! its size is wrong for the 1 bytes that are left"},
+        {"'string'", "01", "! its size is wrong for the 0 bytes that are left"},
+        {"['null','int']", "04", "! is none of the 2 types of a union"},
+        {"{'type':'enum','name':'E','symbols':['A']}", "01", "! is none of the 1 symbols"},
         {"{'type':'array','items':{'type':'record','name':'R','fields':[{'name':'city','type':"
          "{'type':'map','values':'string'}}]}}",
-         "0400020261", "! [1].city.a: the bytes end here"},
+         "0400020261", "! [1].city[0]: the bytes end here"},
     };
 
     (void)state;
