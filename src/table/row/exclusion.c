@@ -7,6 +7,7 @@
 #include "table/row/exclusion.h"
 
 #include "base/strbuf.h"
+#include "base/text.h"
 #include "config/config_format.h"
 #include "protocol/packed_headers.h"
 
@@ -44,6 +45,7 @@ static void cutting_deinit(struct cutting *cutting)
 
 static bool text_may_have_fields(const char *text)
 {
+    text += text_mark(text, strnlen(text, 3));
     text += strspn(text, " \t\r\n");
     return text[0] == '{' || (text[0] == '[' && strchr(text, '{') != NULL);
 }
@@ -104,6 +106,14 @@ static bool cutting_excludes(struct cutting *cutting, enum place place)
 }
 
 /* ---- the walk ---- */
+
+/* Skips a byte order mark, as change_read does. Each text that gives a row must be readable here. */
+static yyjson_doc *cutting_read(const char *text, size_t size)
+{
+    const size_t mark = text_mark(text, size);
+
+    return change_json_read((struct bytes){.at = text + mark, .size = (int64_t)(size - mark)});
+}
 
 static void cutting_copy(struct cutting *cutting, yyjson_val *value)
 {
@@ -182,8 +192,7 @@ static void cutting_put_array(struct cutting *cutting, yyjson_val *array)
 /* A string that looks like JSON, as Debezium sends a jsonb. False: it isn't JSON. */
 static bool cutting_put_string(struct cutting *cutting, yyjson_val *string, enum place place)
 {
-    yyjson_doc *doc = change_json_read(
-        (struct bytes){.at = yyjson_get_str(string), .size = (int64_t)yyjson_get_len(string)});
+    yyjson_doc *doc = cutting_read(yyjson_get_str(string), yyjson_get_len(string));
     const size_t begin = cutting->out.size;
     const size_t cuts = cutting->cuts;
     const bool is_json = doc != NULL;
@@ -231,7 +240,7 @@ static void cutting_put(struct cutting *cutting, yyjson_val *value, enum place p
 static struct bytes cutting_run(struct cutting *cutting, struct bytes text,
                                 const struct change_part *part, struct records *records)
 {
-    yyjson_doc *doc = change_json_read(text);
+    yyjson_doc *doc = cutting_read(text.at, (size_t)text.size);
     yyjson_val *root = yyjson_doc_get_root(doc);
     enum place place = part->text.at == text.at ? AT_ROW : AT_ENVELOPE;
 
@@ -281,6 +290,20 @@ static struct cutting cutting_try(struct field_map *map, yyjson_val *row)
         cutting_deinit(&cutting);
     }
     return cutting;
+}
+
+/* True: the key has fields, but isn't JSON. A table would get it whole, as a text. */
+static bool key_is_damaged(const struct change_part *key)
+{
+    yyjson_doc *doc;
+
+    if (key->json != NULL || key->is_string || key->text.size <= 0 ||
+        !text_may_have_fields(key->text.at) || strstr(key->text.at, "\":") == NULL) {
+        return false;
+    }
+    doc = cutting_read(key->text.at, (size_t)key->text.size);
+    yyjson_doc_free(doc);
+    return doc == NULL;
 }
 
 static bool event_has_field(const struct change *change, const char *name)
@@ -358,6 +381,10 @@ bool exclusion_check(struct field_map *map, const struct change *change,
     if (cutting_try(map, change->row.json).is_unreadable ||
         cutting_try(map, change->before.json).is_unreadable) {
         row_refuse(row, "value", "a path of output.table.exclude leads into invalid JSON");
+        return false;
+    }
+    if (map->may_exclude && key_is_damaged(&change->key) && field_map_takes_key(map)) {
+        row_refuse(row, "key", "invalid JSON, which may have an excluded field");
         return false;
     }
     return event_check_renames(map, change, source, row);

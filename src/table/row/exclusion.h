@@ -26,8 +26,8 @@ bool exclusion_cut(struct field_map *map, struct change *change, struct records 
                    struct input_record *record);
 
 /* After exclusion_cut. `source`: what the topic's earlier events have told. False: the table might
- * still get an excluded value, and row->fault says how. It is nested in the key or in a string of
- * invalid JSON, or the source may have renamed its field. */
+ * still get an excluded value, and row->fault says how. It is nested in the key, or is in invalid
+ * JSON, or the source may have renamed its field. */
 bool exclusion_check(struct field_map *map, const struct change *change,
                      const struct source_table *source, struct row *row);
 

@@ -1,18 +1,29 @@
 """oncesink-tables(7), "Excluded fields": a marker in excluded values is found nowhere."""
 
+import base64
 import json
 import socket
 import urllib.request
 
 import pytest
 
-from recover import recover
+from recover import follow, recover
 from shared_sql import POD
 
-MARKER = "4417marker0093"
-TABLE = "CREATE TABLE t (id int PRIMARY KEY, cents int CHECK (cents > 0), buyer text)"
+MARKER, NUMBER = "4417marker0093", 4417009312345678
+COLUMNS = "id int PRIMARY KEY, cents int CONSTRAINT paid CHECK (cents > 0), buyer text"
 LISTS = {"exclude": "card, $.buyer.cards[*].no", "include": "cents"}
-AVRO = {"type": "record", "name": "r", "fields": [{"name": "cents", "type": "int"}, {"name": "card", "type": "string"}]}
+PAGES = ["", "data.json", "minutes.json", "metrics"]
+MARK = "\ufeff"     # a byte order mark
+BOTH = pytest.mark.parametrize("where", ["ledger", "alone"])
+
+
+def spellings(data):
+    """As it is, in hex, and in base64 after 0, 1 or 2 other bytes."""
+    return [data, data.hex().encode(), *(base64.b64encode(bytes(shift) + data)[4:-4] for shift in range(3))]
+
+
+SPELLINGS = [*spellings(MARKER.encode()), *spellings(str(NUMBER).encode())]
 
 
 def row(number, cents):
@@ -23,80 +34,175 @@ def event(number, cents):
     return {"op": "u", "before": row(number, 1), "after": row(number, cents)}
 
 
+def forms(number, cents):
+    """Records of the next seven keys, each with its row in another form."""
+    in_string = json.dumps(row(0, 0)["buyer"])
+    values = [row(number, cents), event(number + 1, cents), {"schema": None, "payload": event(number + 2, cents)},
+              MARK + json.dumps(row(number + 3, cents)), row(number + 4, cents) | {"buyer": in_string},
+              row(number + 5, cents) | {"buyer": MARK + in_string},
+              event(number + 6, cents) | {"after": MARK + json.dumps(row(number + 6, cents))}]
+    return [(str(number + index), value) for index, value in enumerate(values)]
+
+
+UNREADABLE = [("90", json.dumps(row(90, 1))[:-1]), ("91", [row(91, 1)]), ("92", row(92, 1) | {"buyer": '{"cards":[{"no":"' + MARKER})]
+
+
 class Job:
-    def __init__(self, new_case, database, where, table=TABLE, **settings):
+    """Fills the table t from the topic NAME-t. `where`: "ledger"; or PostgreSQL, "alone" or "shared"."""
+
+    def __init__(self, new_case, database, where, columns=COLUMNS, tables=("t",), **settings):
         self.database = None if where == "ledger" else database
         with socket.create_server(("127.0.0.1", 0)) as free:
             self.address = f"127.0.0.1:{free.getsockname()[1]}"
+        sql = "".join(f"CREATE TABLE {table} ({columns}){'' if self.database else ' STRICT'};" for table in tables if columns)
         if self.database:
-            database.run(table)
-        self.case = new_case({"in": 1}, sql=None if self.database else table + " STRICT;", **{
-            "output.table": "t", "output.table.key": "key", "on.bad.record": "set-aside", "output.create.topics": "true",
-            "http.listen": self.address, "recovery.settle.ms": 200, **(POD if where == "shared" else {}),
-            **({"output.database": database.address} if self.database else {}), **settings})
+            database.run(sql)
+        self.case = new_case(dict.fromkeys(tables, 1), sql=None if self.database else sql, **{
+            "output.table": "{1}", "output.table.match": ".*-([^-]*)", "output.table.key": "key", "on.bad.record": "set-aside",
+            "output.create.topics": "true", "log.level": "debug", "http.listen": self.address, "recovery.settle.ms": 200,
+            **(POD if where == "shared" else {}), **({"output.database": database.address} if self.database else {}), **settings})
+        self.case.topics("create_topics", topics={f"{self.case.name}-error": {"partitions": 1}})
         self.service, self.rows = self.case.service, (self.database or self.case).rows
+        self.await_rows = (self.database or self.case).await_rows
+
+    def feed(self, *records):
+        self.case.feed(*records, topic="t")
 
     def retry(self):
         assert recover("retry", self.service.file, "--yes").code == 0
         self.case.until_end()
 
+    def places(self):
+        """The log of all runs is beside the ledger. The ledger has the events, and a WAL until the job ends in order."""
+        self.service.close_ledger()
+        for file in self.service.folder.iterdir():
+            yield file.name, file.read_bytes()
+        topic = f"{self.case.name}-error"
+        ends = {number: each["high"] for number, each in self.case.topics("ends", topics=[topic])[topic].items()}
+        yield "dead letters", json.dumps(self.case.topics("fetch", isolation="read_uncommitted", to={topic: ends})).encode()
+        for page in PAGES if self.service.running() else []:
+            with urllib.request.urlopen(f"http://{self.address}/{page}", timeout=30) as answer:
+                yield f"/{page}", answer.read()
+        for name, rows in self.database.texts().items() if self.database else []:
+            yield name, json.dumps(rows).encode()
+
     def leaks(self):
-        """The places that have the marker. Each run begins a new log, so ask after each."""
-        places = {file.name: file.read_bytes() for file in self.service.ledger.parent.iterdir() if file.is_file()}
-        places |= {"log": self.service.log(), "dead letters": self.case.read("error")}
-        for (name,) in self.database.rows("SELECT tablename FROM pg_tables WHERE schemaname = 'public'") if self.database else []:
-            places[name] = self.database.rows(f"SELECT x::text FROM {name} x")
-        return [name for name, content in places.items() if MARKER in str(content) or MARKER.encode().hex() in str(content)]
+        return {name for name, content in self.places() if any(each in content for each in SPELLINGS)}
 
 
-@pytest.mark.parametrize(("where", "kind"), [("ledger", "exclude"), ("ledger", "include"), ("alone", "exclude"), ("shared", "exclude")])
+@BOTH
+def test_without_an_exclusion_the_search_finds_the_marker(new_case, database, where):
+    job = Job(new_case, database, where, columns=COLUMNS + ", card text")
+    job.feed(("1", row(1, -1)), ("2", row(2, 5)))
+    job.service.start()
+    job.await_rows("SELECT id FROM t", [(2,)])
+    job.service.kill()
+    assert "ledger.db-wal" in job.leaks()
+    job.case.until_end()
+    assert job.leaks() >= {"ledger.db", "dead letters", *(["public.t"] if job.database else [])}
+
+
+@pytest.mark.parametrize(("where", "kind"), [("ledger", "exclude"), ("ledger", "include"), ("alone", "exclude"), ("alone", "include"),
+                                             ("shared", "exclude")])
 def test_an_excluded_value_is_nowhere_after_bad_records_and_a_retry(new_case, database, where, kind):
     job = Job(new_case, database, where, **{f"output.table.{kind}": LISTS[kind]})
-    job.case.feed(
-        ("1", row(1, 5)), ("2", row(2, "five")), ("3", row(3, -1)), ("4", event(4, -1)),
-        ("5", {"schema": None, "payload": event(5, -1)}), ("6", json.dumps(row(6, 1))[:-1]), ("7", [row(7, 1)]),
-        ("10", row(10, 5)))
+    job.feed(*forms(10, "five"), *forms(20, -1), *UNREADABLE[:2 if kind == "include" else 3], *forms(30, 5),
+             (MARK + json.dumps({"id": 93, "buyer": row(0, 0)["buyer"]})[:-1], row(93, 1)))
     job.service.start()
-    (job.database or job.case).await_rows("SELECT count(*) FROM t WHERE id = 10", [(1,)])
-    with urllib.request.urlopen(f"http://{job.address}/", timeout=30) as page:
-        assert MARKER not in page.read().decode()
+    job.await_rows("SELECT id FROM t ORDER BY id", [(number,) for number in range(30, 37)])
+    assert job.leaks() == set()
     job.service.stop()
     job.case.until_end()
-    assert job.leaks() == [] and len(job.case.read("error")) >= 5
+    letters = len(job.case.read("error"))
+    assert job.leaks() == set() and letters == (17 if kind == "include" else 18)
+
+    logged = len(job.service.log_path.read_text())
+    assert recover("retry", job.service.file, "--yes").code == 0
+    assert job.service.run("--until-end", failpoint="database-before-commit:kill" if job.database else "stage-after-commit:kill") == -9
+    assert job.leaks() == set()
+    job.case.until_end()
+    assert job.leaks() == set() and "set aside" in job.service.log_path.read_text()[logged:]
+    assert len(job.case.read("error")) == letters * (1 if where == "shared" else 2)
+
+
+@BOTH
+def test_an_excluded_value_is_nowhere_while_its_topic_is_paused_and_after_a_skip(new_case, database, where):
+    job = Job(new_case, database, where, tables=("t", "other"), **{"output.table.exclude": LISTS["exclude"], "on.bad.record": "stop"})
+    for record in ("1", event(1, -1)), UNREADABLE[0]:
+        job.feed(record)
+        job.service.start()
+        job.service.await_log("stands still, and the others go on")
+        assert job.leaks() == set()
+        job.service.stop()
+        assert MARKER not in follow(job.service, "skip").text
+        job.case.until_end()
+    assert job.leaks() == set() and len(job.case.read("error")) == 2
+    assert job.case.rows("SELECT count(*) FROM events WHERE kind = 'refusal'") == [(2,)]
+
+
+@BOTH
+def test_an_excluded_value_is_in_no_created_or_appended_column(new_case, database, where):
+    job = Job(new_case, database, where, columns=None, **{
+        "output.table.exclude": LISTS["exclude"], "output.table.rules": "append", "output.table.key": "auto",
+        "output.create.tables": "true", "output.create.columns": "true"})
+    job.feed(*forms(10, 5)[:4], *UNREADABLE)
+    job.case.until_end()
     job.retry()
-    assert job.leaks() == []
+    assert job.leaks() == set() and job.rows("SELECT id FROM t ORDER BY id") == [(10,), (11,), (12,), (13,)]
 
 
 def test_a_dead_letter_has_the_other_fields_also_after_a_kill(new_case):
-    job = Job(new_case, None, "ledger", **{"output.table.exclude": LISTS["exclude"]})
-    job.case.feed(("2", row(2, "five")), ("x", f'{{"card":"{MARKER}"'), (MARKER, {"card": MARKER}),
-                  ("y", {"buyer": [{"Card": MARKER}]}))
+    job = Job(new_case, None, "ledger", **{"output.table.exclude": LISTS["exclude"], "output.table.key": "value"})
+    job.feed(("2", row(2, "five")), ("x", f'{{"card":"{MARKER}"'), (MARKER, {"card": MARKER}),
+             ("y", {"buyer": [{"Card": MARKER}]}), (MARK + json.dumps({"card": MARKER, "shop": 1}), MARK + json.dumps({"card": MARKER})))
     assert job.service.run("--until-end", failpoint="stage-after-commit") != 0
     job.case.until_end()
     assert job.case.read("error") == [
-        ("2", '{"id":2,"cents":"five","buyer":{"cards":[{}]}}'), (None, None), (None, "{}"), ("y", '{"buyer":[{}]}')]
-    assert job.leaks() == []
+        ("2", '{"id":2,"cents":"five","buyer":{"cards":[{}]}}'), (None, None), (None, "{}"), ("y", '{"buyer":[{}]}'), ('{"shop":1}', "{}")]
+    assert job.leaks() == set()
 
 
-def test_a_retry_reads_avro_from_its_topic_again(new_case, database, tmp_path):
+def avro_long(number):
+    rest, data = (number << 1) ^ (number >> 63), b""
+    while rest > 127:
+        rest, data = rest >> 7, data + bytes([rest & 127 | 128])
+    return data + bytes([rest])
+
+
+@BOTH
+def test_no_fault_of_avro_quotes_a_value_and_a_retry_reads_the_topic_again(new_case, database, where, tmp_path):
     schema = tmp_path / "value.avsc"
-    schema.write_text(json.dumps(AVRO))
-    job = Job(new_case, database, "alone", **{"output.table.exclude": "card", "value.format": f"avro:{schema}"})
-    card = chr(2 * len(MARKER)) + MARKER
-    job.case.feed(("1", "\x01" + card), ("2", "\x02" + card[:-1] + "\0" + MARKER))
+    schema.write_text(json.dumps({"type": "record", "name": "r", "fields": [
+        {"name": "cents", "type": "int"}, {"name": "pin", "type": "int"}, {"name": "card", "type": ["null", "string"]},
+        {"name": "friends", "type": {"type": "map", "values": "boolean"}}]}))
+    job = Job(new_case, database, where, **{"output.table.exclude": "pin, card, friends", "value.format": f"avro:{schema}"})
+    text, number = avro_long(len(MARKER)) + MARKER.encode(), avro_long(NUMBER)
+    values = [b"\1\0\2" + text + b"\0",         # whole, with -1 cents
+              b"\2\0\2" + text + b"\0" + text,  # too long
+              b"\2" + number,                   # for an int
+              b"\2\0" + number,                 # for the branch of a union
+              b"\2\0\2" + number,               # for the size of a string
+              b"\2\0\0\2" + text + b"\7"]       # the key of a map, whose value is no boolean
+    job.case.topics("produce", records=[{"topic": f"{job.case.name}-t", "partition": 0, "key": base64.b64encode(b"1").decode(),
+                                         "value": base64.b64encode(value).decode()} for value in values])
     job.case.until_end()
-    assert job.leaks() == [] and job.rows("TABLE t") == []
-    database.run("ALTER TABLE t DROP CONSTRAINT t_cents_check")
+    assert job.leaks() == set() and job.rows("SELECT id FROM t") == [] and len(job.case.read("error")) == len(values)
+    if job.database:
+        database.run("ALTER TABLE t DROP CONSTRAINT paid")
     job.retry()
-    assert job.leaks() == [] and job.rows("SELECT id, cents FROM t") == [(1, -1)]
+    assert job.leaks() == set() and job.rows("SELECT id, cents FROM t") == ([(1, -1)] if job.database else [])
 
 
-def test_a_retry_without_the_originals_takes_stored_json_and_tells_of_the_rest(new_case, database):
-    job = Job(new_case, database, "alone", **{"output.table.exclude": LISTS["exclude"]})
-    job.case.feed(("1", row(1, -1)), ("x", "{" + MARKER))
+@pytest.mark.parametrize("tells_age", [True, False])
+def test_a_retry_without_the_originals_takes_stored_json_and_tells_of_the_rest(new_case, database, tells_age):
+    """The topic may have lost a later record of the key, too. Only the table's kafka_ columns protect that one's row."""
+    job = Job(new_case, database, "alone", columns=COLUMNS + ", kafka_partition int, kafka_offset bigint" * tells_age,
+              **{"output.table.exclude": LISTS["exclude"]})
+    job.feed(("1", row(1, -1)), ("x", "{" + MARKER))
     job.case.until_end()
-    job.case.topics("delete_records", before={f"{job.case.name}-in": {"0": 2}})
-    database.run("ALTER TABLE t DROP CONSTRAINT t_cents_check")
+    job.case.topics("delete_records", before={f"{job.case.name}-t": {"0": 2}})
+    database.run("ALTER TABLE t DROP CONSTRAINT paid")
     job.retry()
-    assert job.rows("SELECT id, cents FROM t") == [(1, -1)] and job.leaks() == []
+    assert job.rows("SELECT id, cents FROM t") == [(1, -1)] * tells_age and job.leaks() == set()
     assert "offset 1 can't be read, and is set aside: its topic no longer has it" in job.service.log()
+    assert job.case.rows("SELECT offset FROM set_aside_records WHERE reason LIKE '%may undo later ones%'") == [(0,)] * (not tells_age)
