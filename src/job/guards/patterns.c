@@ -5,22 +5,16 @@
  *                                                    nothing yet: wait ◄── empty ──┘
  *
  * A name like an output's proves nothing: `opt_out` may be a table's topic. Where settings and
- * ledger don't tell, the topic's first records do (I5, the job's own topics).
- *
- * auto.offset.reset is for the topics that are there at the job's first start. Whoever looks at the
- * ledger knows by its inputs that there was one. If that start found no topic, a note tells. */
-#include "job/guards/patterns.h"
+ * ledger don't tell, the topic's first records do (I5, the job's own topics). */
+#include "job/guards/patterns_internal.h"
 
-#include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/strbuf.h"
 #include "base/strlist.h"
 #include "base/text.h"
-#include "base/wait.h"
 #include "config/config_inputs.h"
 #include "job/database/database_admin.h"
-#include "job/guards/clusters.h"
 #include "job/guards/topic_writers.h"
 #include "ledger/ledger_state.h"
 #include "table/def/mapping.h"
@@ -28,18 +22,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum {
-    NAMES_SHOWN = 5,
-    LOOKS = 4, /* without an input: from the fourth on, one follows the other after 800 ms */
-};
-
-/* In the ledger's settings: the first look has found no topic. */
-static const char NOTE[] = "input.topics, at the first look";
-
-/* In the ledger's state: see patterns_must_ask. */
-static const char STATE_PATTERNS[] = "patterns";
-
-static bool patterns_list_has(const struct strlist *sorted, const char *name)
+bool patterns_list_has(const struct strlist *sorted, const char *name)
 {
     return sorted->count > 0 && bsearch(&name, sorted->items, sorted->count, sizeof(*sorted->items),
                                         text_compare) != NULL;
@@ -60,19 +43,18 @@ struct pattern_search {
     /* Each topic that the patterns choose goes to one of these, unless it is an output. */
     struct strlist found;
     struct strlist skipped; /* as config->input_skipped */
+    struct strlist paused;  /* those of them that config->input_paused gets */
     struct strlist unsure;  /* their records must tell */
 };
 
-static void patterns_list_sort(struct strlist *list)
+void patterns_list_sort(struct strlist *list)
 {
     if (list->count > 0) {
         qsort(list->items, list->count, sizeof(*list->items), text_compare);
     }
 }
 
-/* An `undecided` job has skipped each name like an output's so far. It stops before it reads one,
- * until a look has found none that needs a decision. */
-static bool patterns_must_ask(struct ledger *ledger, bool *must_out, struct err *err)
+bool patterns_must_ask(struct ledger *ledger, bool *must_out, struct err *err)
 {
     char *state = NULL;
     bool ok = ledger_state_find(ledger, STATE_PATTERNS, "", &state, err);
@@ -137,6 +119,17 @@ static void search_skip(struct pattern_search *search, const char *topic, const 
     strlist_add(&search->skipped, mem_text(topic));
 }
 
+/* The topic may have a source's records, which a table would lack. So it counts as paused until the
+ * settings name or exclude it. */
+static void search_pause(struct pattern_search *search, const char *topic, const char *why)
+{
+    search_skip(search, topic, why);
+    if (search->config->output_table != NULL &&
+        (why != NULL || strlist_has(&search->config->input_paused, topic))) {
+        strlist_add(&search->paused, mem_text(topic));
+    }
+}
+
 /* Topics that went while the job didn't run. patterns_tell_gone tells of the others. */
 static void search_note_missing(struct pattern_search *search, const struct strlist *there)
 {
@@ -183,7 +176,7 @@ static bool search_judge_name(struct pattern_search *search, const char *topic, 
     if (search_is_input(search, topic) && !patterns_list_has(&search->outputs, topic)) {
         strlist_add(&search->found, mem_text(topic));
     } else if (patterns_list_has(&config->input_skipped, topic)) {
-        search_skip(search, topic, NULL);
+        search_pause(search, topic, NULL);
     } else {
         strlist_add(&search->unsure, mem_text(topic));
     }
@@ -252,9 +245,9 @@ static bool search_judge_foreign(struct pattern_search *search, const char *topi
     } else if (is_input) {
         strlist_add(&search->found, mem_text(topic));
     } else {
-        search_skip(search, topic,
-                    "it is named like the output or the dead-letter topic of another input, and "
-                    "the job would mix the records of both" NAME_IT);
+        search_pause(search, topic,
+                     "it is named like the output or the dead-letter topic of another input, and "
+                     "the job would mix the records of both" NAME_IT);
     }
     return true;
 }
@@ -266,7 +259,7 @@ static bool search_judge_writer(struct pattern_search *search, const char *topic
     bool has_headers = search->config->provenance == PROVENANCE_HEADERS;
 
     if (patterns_list_has(&search->outputs, topic)) {
-        search_skip(search, topic, writer == WRITER_FOREIGN && has_headers ? ALSO_OUTPUT : NULL);
+        search_pause(search, topic, writer == WRITER_FOREIGN && has_headers ? ALSO_OUTPUT : NULL);
         return true;
     }
     switch (writer) {
@@ -293,9 +286,9 @@ static bool search_judge_writer(struct pattern_search *search, const char *topic
         if (has_headers) {
             return search_judge_foreign(search, topic, err);
         }
-        search_skip(search, topic,
-                    "it has a name like an output's, and without headers (output.provenance) "
-                    "nothing tells whether the job wrote it" NAME_IT);
+        search_pause(search, topic,
+                     "it has a name like an output's, and without headers (output.provenance) "
+                     "nothing tells whether the job wrote it" NAME_IT);
         break;
     }
     return true;
@@ -341,10 +334,8 @@ static bool patterns_check_count(const struct config *config, const struct strli
                    inputs, TOPICS_MAX);
 }
 
-/* The topics that patterns choose now, sorted; those that are named, too, aren't among them. */
-static bool patterns_search(struct config *config, rd_kafka_t *admin, struct ledger *ledger,
-                            const struct patience *patience, struct strlist *found_out,
-                            struct err *err)
+bool patterns_search(struct config *config, rd_kafka_t *admin, struct ledger *ledger,
+                     const struct patience *patience, struct strlist *found_out, struct err *err)
 {
     struct pattern_search search = {
         .config = config, .admin = admin, .patience = patience, .ledger = ledger};
@@ -391,6 +382,8 @@ static bool patterns_search(struct config *config, rd_kafka_t *admin, struct led
     patterns_list_sort(&search.skipped);
     strlist_deinit(&config->input_skipped);
     config->input_skipped = search.skipped;
+    strlist_deinit(&config->input_paused);
+    config->input_paused = search.paused;
     free(writers);
     strlist_deinit(&there);
     strlist_deinit(&chosen);
@@ -420,8 +413,7 @@ static void patterns_warn_of_named_outputs(const struct config *config, const ch
     strlist_deinit(&outputs);
 }
 
-/* Takes the names, in place of what was found before. */
-static void patterns_replace(struct config *config, struct strlist *found)
+void patterns_replace(struct config *config, struct strlist *found)
 {
     struct strlist *topics = &config->input_topics;
 
@@ -450,190 +442,4 @@ bool patterns_find(struct config *config, rd_kafka_t *admin, struct ledger *ledg
     }
     patterns_replace(config, &found);
     return true;
-}
-
-/* ---- a running job ---- */
-
-/* The batch under way may still need its inputs. Only one that is in the list can be paused while
- * the others go on. */
-static void patterns_keep_inputs(const struct topics *topics, struct strlist *found)
-{
-    const struct definition *definition = &topics->active->plan.definition;
-
-    for (size_t i = 0; topics->active->phase != PHASE_IDLE && i < definition->input_count; i++) {
-        const char *topic = definition->inputs[i].topic;
-
-        if (!strlist_has(found, topic) && !config_inputs_names(topics->config, topic) &&
-            config_inputs_has(topics->config, topic)) {
-            strlist_add(found, mem_text(topic));
-        }
-    }
-    patterns_list_sort(found);
-}
-
-/* Those of `now` that aren't in `before`, in one line. */
-static bool patterns_tell_new(const struct topics *topics, const struct strlist *before,
-                              const struct strlist *now, bool *changed_out, struct err *err)
-{
-    char *line = mem_text("input.topics finds");
-    size_t count = 0;
-    bool ok = true;
-
-    for (size_t i = 0; i < now->count; i++) {
-        if (!patterns_list_has(before, now->items[i]) && ++count <= NAMES_SHOWN) {
-            char *longer = mem_print("%s%s '%s'", line, count == 1 ? "" : ",", now->items[i]);
-
-            free(line);
-            line = longer;
-        }
-    }
-    if (count > NAMES_SHOWN) {
-        char *longer = mem_print("%s and %zu more", line, count - NAMES_SHOWN);
-
-        free(line);
-        line = longer;
-    }
-    if (count > 0) {
-        *changed_out = true;
-        log_notice("%s", line);
-        /* What is found at the start is no event. */
-        ok = topics->definition.input_count == 0 ||
-             runtime_event(topics->runtime, EVENT_TOPIC, 0, err, "%s", line);
-    }
-    free(line);
-    return ok;
-}
-
-static bool patterns_tell_gone(struct topics *topics, const struct strlist *before,
-                               const struct strlist *now, bool *changed_out, struct err *err)
-{
-    bool ok = true;
-
-    for (size_t i = 0; ok && i < before->count; i++) {
-        if (patterns_list_has(now, before->items[i])) {
-            continue;
-        }
-        *changed_out = true;
-        if (!strlist_has(&topics->left_out, before->items[i])) {
-            char *line = mem_print("input '%s' isn't there any more: the job goes on without it",
-                                   before->items[i]);
-
-            log_warning("%s", line);
-            ok = runtime_event(topics->runtime, EVENT_TOPIC, 0, err, "%s", line);
-            free(line);
-        }
-    }
-    return ok;
-}
-
-static bool patterns_note_decided(void *arg, struct err *err)
-{
-    const struct runtime *runtime = arg;
-
-    return ledger_state_put(runtime->ledger, STATE_PATTERNS, "", "decided",
-                            clock_wall_ms(&runtime->clock), err);
-}
-
-static bool patterns_look_once(struct topics *topics, struct err *err)
-{
-    struct runtime *runtime = topics->runtime;
-    struct config *config = topics->config;
-    struct patience patience = loop_patience(&runtime->loop, -1);
-    const struct strlist before = {.items = config->input_topics.items + config->input_named,
-                                   .count = config->input_topics.count - config->input_named};
-    struct strlist now;
-    bool changed = false;
-    bool has_asked = false;
-    bool ok =
-        patterns_search(config, runtime->admin[SIDE_INPUTS], runtime->ledger, &patience, &now, err);
-
-    topics->searched_ms = clock_now_ms(&runtime->clock);
-    if (!ok && err->kind == ERR_DECISION && topics->definition.input_count > 0) {
-        log_error("%s; the job goes on with those that it has", err->text);
-        return true; /* a topic that somebody makes stops no job that runs */
-    }
-    if (!ok) {
-        return false;
-    }
-    patterns_keep_inputs(topics, &now);
-    ok = patterns_must_ask(runtime->ledger, &has_asked, err) &&
-         (!has_asked || runtime_transaction(runtime, patterns_note_decided, runtime, err)) &&
-         patterns_tell_new(topics, &before, &now, &changed, err) &&
-         patterns_tell_gone(topics, &before, &now, &changed, err);
-    patterns_replace(config, &now);
-    if (ok && changed) {
-        topics_ask_anew(topics);
-    }
-    return ok;
-}
-
-/* There is no input at all. The first such moment of a new job is noted. */
-static bool patterns_tell_waiting(const struct topics *topics, struct err *err)
-{
-    const struct runtime *runtime = topics->runtime;
-    struct ledger_setting found = {.name = NOTE, .value = mem_text("no topic")};
-    char *line = mem_print("no topic matches '%s': waiting for one",
-                           runtime->config->input_patterns.items[0]);
-    bool ok =
-        ledger_note_settings(runtime->ledger, &found, 1, clock_wall_ms(&runtime->clock), err) &&
-        runtime_event(topics->runtime, EVENT_TOPIC, 0, err, "%s", line);
-
-    if (ok) {
-        log_notice("%s", line);
-    }
-    free(line);
-    free(found.value);
-    return ok;
-}
-
-bool patterns_are_due(const struct topics *topics)
-{
-    const struct runtime *runtime = topics->runtime;
-    bool is_start = topics->definition.input_count == 0;
-
-    if (runtime->config->input_patterns.count == 0) {
-        return false;
-    }
-    /* Later looks are between two batches, and --until-end has none. */
-    if (!is_start && (topics->needs_all || topics->active->phase != PHASE_IDLE)) {
-        return false;
-    }
-    return topics->searched_ms == 0 || clock_now_ms(&runtime->clock) - topics->searched_ms >=
-                                           runtime->config->topics_refresh_ms;
-}
-
-bool patterns_look(struct topics *topics, struct err *err)
-{
-    const struct config *config = topics->runtime->config;
-    int64_t end = clock_monotonic_ms() + TOPIC_MISSING_MS;
-
-    if (!patterns_are_due(topics)) {
-        return true;
-    }
-    for (int64_t looks = 1;; looks++) {
-        if (!patterns_look_once(topics, err)) {
-            return false;
-        }
-        if (config->input_topics.count > 0) {
-            return true;
-        }
-        if (topics->needs_all && clock_monotonic_ms() >= end) {
-            return err_set(err, ERR_DECISION, 0,
-                           "no topic matches '%s': fix input.topics, or create one; then start "
-                           "again",
-                           config->input_patterns.items[0]);
-        }
-        if (!clusters_check(topics, err) || (looks == 1 && !patterns_tell_waiting(topics, err))) {
-            return false;
-        }
-        wait_tell("no topic matches '%s'", config->input_patterns.items[0]);
-        if (!loop_back_off(&topics->runtime->loop, looks < LOOKS ? looks : LOOKS, err)) {
-            return false;
-        }
-    }
-}
-
-bool patterns_have_looked(const struct topics *topics, bool *have_out, struct err *err)
-{
-    return ledger_setting_is_noted(topics->runtime->ledger, NOTE, have_out, err);
 }

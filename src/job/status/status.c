@@ -247,7 +247,8 @@ static void write_metrics(struct job *job, bool up, int exit_code)
                     ? marked(job)
                     : runtime->identity->settled,
         .wal_bytes = wal_bytes(job),
-        .missing_inputs = (int64_t)job->topics.left_out.count,
+        .missing_inputs =
+            (int64_t)(job->topics.left_out.count + job->runtime.config->input_paused.count),
         .held_up = status->trouble.held_up,
         .waiting = waiting_of(job),
         .has_pipeline = job->pipeline != NULL,

@@ -143,6 +143,9 @@ void trouble_find(const struct job *job, struct trouble *trouble)
                         topics_is_there(&job->topics, topic) ? "has no output yet" : "isn't there");
         }
     }
+    for (size_t i = 0; i < job->runtime.config->input_paused.count; i++) {
+        trouble_add(trouble, CONFIG_INPUTS_PAUSED, job->runtime.config->input_paused.items[i]);
+    }
     if (waiting > 0) {
         trouble_add(trouble, "%zu input partitions wait for the end of an open transaction",
                     waiting);

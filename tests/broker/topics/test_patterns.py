@@ -10,6 +10,7 @@ import pytest
 
 from full import in_full_size
 from recover import recover
+from service import wait_until
 from shared_sql import POD, lose_ledger
 
 COUNT = 100     # records at a time
@@ -121,6 +122,17 @@ def warned_of(case):
     return sorted(re.findall(rf"matches '{case.name}-(\w+)', which isn't read", case.service.log()))
 
 
+def run_without(case, paused):
+    """Runs to the end. If a table would lack topics, that works only once they are excluded. The names of the first warnings."""
+    case.until_end(77 if paused else 0)
+    names = warned_of(case)
+    if paused:
+        assert "stands still: it is named like an output" in case.service.log()
+        case.service.settings["input.topics.exclude"] = ",".join(f"{case.name}-{name}" for name in paused)
+        case.until_end()
+    return names
+
+
 KEEP = "CREATE TABLE IF NOT EXISTS seen (name TEXT); INSERT INTO seen SELECT value FROM batch"
 TABLES = ["job_error", "opt", "opt_out", "sync", "sync_error"]
 
@@ -128,16 +140,28 @@ TABLES = ["job_error", "opt", "opt_out", "sync", "sync_error"]
 @pytest.mark.parametrize("policy, skipped", [("stop", []), ("set-aside", ["sync_error"])])
 def test_a_name_like_an_outputs_is_read_unless_the_job_writes_there(new_case, policy, skipped):
     case = with_default_outputs(new_case, TABLES, **{"output.table": "{topic}", "on.bad.record": policy})
-    case.until_end()
+    assert run_without(case, skipped) == skipped
     assert inputs_of(case) == [name for name in TABLES if name not in skipped]
-    assert warned_of(case) == skipped
 
 
 @pytest.mark.parametrize("settings", [{"sql": KEEP}, {"output.table": "t"}], ids=["SQL", "one table"])
 def test_a_name_like_the_output_of_another_input_stays_out_of_that_inputs_table(new_case, settings):
     case = with_default_outputs(new_case, TABLES, **settings)
-    case.until_end()
-    assert (inputs_of(case), warned_of(case)) == (["job_error", "opt", "sync"], ["opt_out", "sync_error"])
+    assert run_without(case, [] if "sql" in settings else ["opt_out", "sync_error"]) == ["opt_out", "sync_error"]
+    assert inputs_of(case) == ["job_error", "opt", "sync"]
+
+
+def test_a_table_that_would_lack_such_a_topic_shows_it_as_paused(new_case):
+    case = with_default_outputs(new_case, ["sync", "sync_error"], **{
+        "output.table": "t", "metrics.file": "m.prom", "topics.refresh.interval.ms": 1000})
+    metrics = case.service.folder / "m.prom"
+    for count in 1, 0:
+        case.service.start()
+        case.service.await_log("input.topics finds")
+        metrics.unlink(missing_ok=True)
+        wait_until(lambda: metrics.exists() and re.search(rf"^oncesink_missing_inputs\S+ {count}$", metrics.read_text(), re.M))
+        case.service.stop()
+        case.service.settings["input.topics.exclude"] = f"{case.name}-sync_error"
 
 
 def test_a_member_with_a_new_ledger_mixes_such_topics_only_if_the_job_has_done_so_before(new_case):
