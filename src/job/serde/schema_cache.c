@@ -289,10 +289,19 @@ static bool lookup_run(struct lookup *lookup, struct named_schema *named, struct
         return false;
     }
     rule = rule_find(found, (struct rule_wanted){"domainRules", "READ", true});
+    if (rule != NULL && lookup->schemas->refuses_rules) {
+        err_set(err, ERR_SETTINGS, 0,
+                "schema %s of '%s' has the rule '%s', and Oncesink carries out no rules, so the "
+                "table would get encrypted fields as they are in Kafka. Name those in "
+                "output.table.exclude. If the table shall have them so, set: "
+                "output.table.exclude =",
+                lookup->name, named->topic, rule);
+        return err_about(err, named->topic);
+    }
     if (rule != NULL && named->schema == NULL) {
-        log_warning("schema %s of '%s' has the rule '%s', and Oncesink carries out no rules: SQL "
-                    "sees the fields as they are in Kafka, encrypted ones too",
-                    lookup->name, named->topic, rule);
+        log_notice("schema %s of '%s' has the rule '%s', and Oncesink carries out no rules: the "
+                   "job sees the fields as they are in Kafka, encrypted ones too",
+                   lookup->name, named->topic, rule);
     }
     named->schema = schema;
     return true;

@@ -10,6 +10,7 @@
 /* Zero at first, but for `registry`. */
 struct schema_cache {
     struct registry *registry; /* borrowed */
+    bool refuses_rules;        /* output.table would get each field, also an encrypted one */
     struct named_schema *items;
     size_t count;
     size_t last_key, last_value; /* the items that were found last */

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/wait.h"
 #include "config/config_format.h"
+#include "config/config_table.h"
 #include "job/serde/schema_cache.h"
 #include "job/serde/schema_load.h"
 #include "protocol/packed_headers.h"
@@ -133,6 +134,8 @@ bool serde_open(const struct config *config, struct ledger *ledger, struct runti
     if (ok && config_format_asks_registry(config)) {
         serde->registry = registry_new(config, ledger, runtime);
         serde->schemas.registry = serde->registry;
+        serde->schemas.refuses_rules = serde->fills_tables && config->table.include == NULL &&
+                                       !config_row_is_set(config, "output.table.exclude");
         ok = patience == NULL || check_registry(serde, patience, err);
     }
     if (!ok || is_plain) {

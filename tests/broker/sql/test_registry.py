@@ -181,3 +181,13 @@ def test_each_limit_is_named(trial, registry):
     assert trial.run(ORDER) is None and "schema 1: " in trial.said and "larger than 16 MiB" in trial.said, trial.said
     registry.answers["/schemas/ids/1"] = answer(ORDERS, references=[{"name": "Money"}])
     assert trial.run(ORDER) is None and "without name, subject or version" in trial.said, trial.said
+
+
+def test_a_table_gets_encrypted_fields_only_if_the_settings_say_which_are_left_out(trial, registry):
+    registry.register("in-value", ORDERS, ruleSet={"domainRules": [{"name": "hide", "kind": "TRANSFORM", "mode": "WRITEREAD"}]})
+    del trial.job.settings["pipeline.sql"]
+    trial.job.settings |= {"output.table": "t", "output.create.tables": "true"}
+    assert trial.run(ORDER) is None and "set: output.table.exclude =" in trial.said, trial.said
+    for excluded in "cents", "":
+        trial.job.settings["output.table.exclude"] = excluded
+        assert trial.run(ORDER) is not None, trial.said
