@@ -265,6 +265,31 @@ static const struct batch *database_batch_to_load(const struct database *databas
     return needs_all ? NULL : &job->active.plan;
 }
 
+/* A member's ledger doesn't know what other processes have written. One of them may just have
+ * created the table, so the catalog is read again after the question. */
+static bool database_ask_of_missing(struct database *database, struct err *err)
+{
+    const struct database_columns columns = database_columns(database);
+    const struct batch *batch = &database->job->active.plan;
+    struct targets *targets = output_table_targets(columns.pipeline->table);
+
+    for (size_t i = 0; targets != NULL && i < batch->range_count; i++) {
+        const uint32_t input = batch->ranges[i].input;
+        struct target *target = targets_find(targets, batch->definition.inputs[input].topic);
+
+        if (target->def != NULL || (i > 0 && input == batch->ranges[i - 1].input)) {
+            continue;
+        }
+        postgres_tables_invalidate(columns.tables);
+        if (!postgres_offset_had_table(columns.postgres, targets->config->job_name, &target->topics,
+                                       &target->has_upsert, err) ||
+            !database_columns_load_target(&columns, target, err)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool database_load_columns(struct database *database, void *arg, struct err *err)
 {
     const struct database_columns columns = database_columns(database);
@@ -272,6 +297,8 @@ static bool database_load_columns(struct database *database, void *arg, struct e
     (void)arg;
     if (!database_reach(database, err) || !database_meet_other_jobs(database, err) ||
         !database_columns_load(&columns, database_batch_to_load(database), err) ||
+        (database->is_shared && database->job->active.phase != PHASE_IDLE &&
+         !database_ask_of_missing(database, err)) ||
         !database_publish_sources(database, err)) {
         return false;
     }

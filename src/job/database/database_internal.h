@@ -48,7 +48,7 @@ struct database {
     bool has_shared_batch; /* members had written rows by then */
     bool is_shared;
     bool is_altered_for_staged;
-    bool has_lost_column; /* database_check_staged has failed */
+    bool has_lost_column; /* a table lacks a column of the batch's rows */
     bool has_noted_tables;
     int64_t watch_ms;      /* job clock: when database_watch_group is due next */
     size_t watched_inputs; /* how many partitions the job had at its last look */
@@ -135,12 +135,6 @@ MUST_CHECK bool database_check_old_rows(struct database *database, struct postgr
  * and gets those that PostgreSQL refuses. */
 MUST_CHECK bool database_write_rows(struct database *database, struct database_refused *refused,
                                     struct err *err);
-
-/* ---- database_take_back.c ---- */
-
-/* The table is locked. ERR_DECISION: it has lost a column of these rows of output.table. */
-MUST_CHECK bool database_check_staged(struct database *database, const struct postgres_rows *table,
-                                      struct err *err);
 
 /* ---- database_limit.c ---- */
 

@@ -43,6 +43,21 @@ static bool table_gets_emptied(const struct postgres_rows *table)
     return true;
 }
 
+/* A column of these rows of output.table that the table no longer has; NULL = there is none. */
+static const char *table_find_lost_column(const struct postgres_rows *table)
+{
+    const struct rows_table *rows = table->rows;
+
+    /* The last one is ROWS_DELETES. */
+    for (size_t i = 0; table->def != NULL && rows->roles != NULL && i + 1 < rows->column_count;
+         i++) {
+        if (table_def_column(table->def, rows->columns[i], strlen(rows->columns[i]), i) == NULL) {
+            return rows->columns[i];
+        }
+    }
+    return NULL;
+}
+
 static bool batch_tables_init(struct batch_tables *tables, struct database *database,
                               struct database_refused *refused, struct err *err)
 {
@@ -82,6 +97,7 @@ static bool batch_tables_init(struct batch_tables *tables, struct database *data
          postgres_tables_lock(&database->tables, database->postgres, names, tables->count, err);
     for (size_t i = 0; ok && i < tables->count; i++) {
         tables->items[i].def = postgres_tables_peek(&database->tables, names[i]);
+        tables->items[i].has_other_mapping |= table_find_lost_column(&tables->items[i]) != NULL;
         if (tables->items[i].def != NULL) {
             ok = !table_gets_emptied(&tables->items[i]) ||
                  postgres_job_find_other(database->postgres, database->job->runtime.config,
@@ -122,7 +138,17 @@ static bool database_blame_table(const struct database *database, const struct r
 static bool database_write_table(struct database *database, const struct postgres_rows *table,
                                  struct database_refused *refused, struct err *err)
 {
+    const char *lost = table_find_lost_column(table);
+
     refused->table = table->rows;
+    if (lost != NULL) {
+        err_set(err, ERR_DECISION, 0,
+                "the batch needs its table as it was: give %s its column \"%s\" back, until these "
+                "rows are written",
+                table->rows->name, lost);
+        database->has_lost_column = database->job->active.plan.range_count > 0;
+        return database_refused_add_table(refused, table->left_out, err);
+    }
     if (table->has_other_mapping) {
         err_set(err, ERR_SETTINGS, 0,
                 "%s: the row was made with another mapping, and its record is gone. Retry it with "
@@ -135,9 +161,9 @@ static bool database_write_table(struct database *database, const struct postgre
             return false;
         }
         if (refused->first == 0) {
-            log_warning("batch %" PRId64 " was staged with another mapping. Its rows keep their "
-                        "fields and deletes; the new settings hold from the next batch on",
-                        database->job->active.plan.number);
+            log_notice("batch %" PRId64 " was staged with another mapping. Its rows keep their "
+                       "fields and deletes; the new settings hold from the next batch on",
+                       database->job->active.plan.number);
         }
     }
     if (table->def == NULL) {
@@ -166,9 +192,6 @@ static bool database_write_tables(struct database *database, struct database_ref
     bool ok = batch_tables_init(&tables, database, refused, err);
     size_t size = tables.count;
 
-    for (size_t i = 0; ok && i < tables.count; i++) {
-        ok = database_check_staged(database, &tables.items[i], err);
-    }
     for (size_t at = 0; ok;) {
         bool is_last = size >= tables.count - at;
         size_t count = is_last ? tables.count - at : size;

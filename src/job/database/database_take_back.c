@@ -173,25 +173,6 @@ static bool take_back_has_rows(const struct job *job)
 
 /* ---- rows that are outdated ---- */
 
-bool database_check_staged(struct database *database, const struct postgres_rows *table,
-                           struct err *err)
-{
-    const struct rows_table *rows = table->rows;
-
-    if (table->def == NULL || rows->roles == NULL || database->job->active.plan.range_count == 0) {
-        return true;
-    }
-    for (size_t i = 0; i + 1 < rows->column_count; i++) { /* the last one is ROWS_DELETES */
-        if (table_def_column(table->def, rows->columns[i], strlen(rows->columns[i]), i) == NULL) {
-            database->has_lost_column = true;
-            return err_set(err, ERR_DECISION, 0,
-                           "the batch needs its table as it was: give %s its column \"%s\" back",
-                           rows->name, rows->columns[i]);
-        }
-    }
-    return true;
-}
-
 bool database_take_back_outdated(struct job *job, struct err *err)
 {
     const struct rows *rows = &job->active.outbox.rows;

@@ -201,6 +201,16 @@ def test_a_retry_replaces_a_row_of_its_millisecond_only_if_it_has_written_it(new
     assert (story.table(), story.aside()) == ([1, 21], [])
 
 
+def test_a_retried_record_replaces_an_earlier_one_of_its_millisecond(new_story, database):
+    story = new_story([], table=f"(id int PRIMARY KEY, {SMALL}, kafka_timestamp bigint)", **SET_ASIDE)
+    send_in_one_millisecond(story, (1, {"a": 1}), (1, {"a": 10}))
+    story.run()
+    database.run(MEND)
+    story.do("retry")
+    story.run()
+    assert (story.table(), story.aside()) == ([10], [])
+
+
 def test_a_write_that_is_retried_as_a_row_spares_a_marked_row(new_story, database):
     story = new_story([], table=f"(id int PRIMARY KEY, {SMALL}, kafka_deleted boolean)", **SET_ASIDE)
     send_in_one_millisecond(story, (1, {"a": 10}), (2, {"a": 20}))
@@ -250,6 +260,26 @@ def test_a_row_without_its_record_is_retried_only_with_its_own_mapping(new_story
         assert story.table() == expected
         assert story.case.rows("SELECT count(*) FROM set_aside_records WHERE reason LIKE '%another mapping%'") == [(reasons,)]
     assert log.count("was staged with another mapping") == 1
+
+
+@pytest.mark.parametrize("has_record", [True, False], ids=["record", "row"])
+def test_a_staged_retry_loses_no_column_that_was_renamed(new_story, database, has_record):
+    story = new_story([10], table=f"({SMALL}, b text)", **SET_ASIDE)
+    if not has_record:
+        story.die("stage-after-commit")
+        story.lose_input(1)
+    story.run()
+    database.run(MEND)
+    story.do("retry")
+    story.die("stage-after-commit")
+    database.run("ALTER TABLE t RENAME b TO c")
+    story.run(77 if has_record else 0)      # a row is set aside again
+    assert story.table() == [] and 'its column "b" back' in story.service.log()
+    database.run("ALTER TABLE t RENAME c TO b")
+    if not has_record:
+        story.do("retry")
+    story.run()
+    assert database.rows("TABLE t") == [(10, "new")]
 
 
 def test_a_retried_change_of_a_key_revives_only_its_own_copy(new_story, database):
