@@ -337,15 +337,16 @@ static void round_row_init(struct postgres_writer *writer, struct round_row *pla
     enum rows_op op = rows_op(writer->from->rows, rest);
     bool is_plain_delete = op == ROWS_DELETE && writer_has_key(writer);
 
-    *planned =
-        (struct round_row){.row = (uint32_t)row,
-                           .writes = op == ROWS_WRITE,
-                           .is_needed = writer->def->postgres.has_row_checks,
-                           .key_is_exact = writer_has_key(writer),
-                           .key.size = -1,
-                           .unique = writer->knows_unique && op == ROWS_WRITE ? BYTES_FNV_FIRST : 0,
-                           .is_guarded = writer->is_guarded,
-                           .has_rank = true};
+    *planned = (struct round_row){
+        .row = (uint32_t)row,
+        .writes = op == ROWS_WRITE,
+        .is_needed = writer->def->postgres.has_row_checks,
+        .key_is_exact = writer_has_key(writer),
+        .key.size = -1,
+        .unique = writer->knows_unique && op == ROWS_WRITE ? BYTES_FNV_FIRST : 0,
+        .is_guarded =
+            is_plain_delete ? version_guard_spares_newer(&writer->guard) : writer->is_guarded,
+        .has_rank = true};
     writer->unescaped.size = 0;
     if (writer_needs_values(writer, rest)) {
         (void)rows_take_value(&rest); /* where it comes from */
@@ -361,6 +362,8 @@ static void round_row_init(struct postgres_writer *writer, struct round_row *pla
         !writer->guard.is_retry && writer->from->rows->conflict != ROWS_FIRST_STAYS;
     planned->erases =
         is_plain_delete && !writer->guard.is_retry && writer->guard.parts[FROM_DELETED] == NULL;
+    /* The ranks are versions then, and a delete has none. */
+    planned->erases &= !planned->is_guarded || writer->guard.version == NULL;
     planned->statement = STATEMENT_WRITE;
     if (op == ROWS_DELETE) {
         planned->statement = STATEMENT_DELETE;
@@ -396,6 +399,7 @@ bool postgres_writer_init(struct postgres_writer *writer, struct err *err)
     writer->nulls_are_defaults = rows->roles == NULL && rows_have_op_column(rows);
     writer->guard.is_retry = rows->is_retry;
     writer->guard.spares_marked = rows->spares_marked;
+    writer->guard.is_judged = !rows->spares_marked;
     /* age() counts from this transaction, whose savepoints have later ids. */
     writer->guard.is_own_row = writer->def->postgres.shows_xmin ? "age(t.xmin) <= 0" : NULL;
     writer->guard.is_one_partition = rows->is_one_partition;
@@ -404,6 +408,7 @@ bool postgres_writer_init(struct postgres_writer *writer, struct err *err)
         return false;
     }
     writer_find_unique(writer);
+    writer->guard.has_key = writer_has_key(writer);
     guard = version_guard_for_write(&writer->guard, "s");
     writer->is_guarded = guard != NULL;
     free(guard);

@@ -295,7 +295,9 @@ static void add_deletion(struct buffer *text, const struct postgres_writer *writ
 {
     const struct column *deleted = writer->guard.parts[FROM_DELETED];
     const char *only = which == NULL && writer->def->postgres.has_children ? "ONLY " : "";
+    struct version_guard guard = writer->guard;
 
+    guard.has_key &= which != NULL;
     if (deleted != NULL) {
         strbuf_add(text, "UPDATE %s%s t SET %s FROM ", only, writer->def->name, lists->deleted.at);
     } else {
@@ -309,7 +311,7 @@ static void add_deletion(struct buffer *text, const struct postgres_writer *writ
     if (deleted != NULL) {
         strbuf_add(text, " AND t.%s IS DISTINCT FROM s.%s", deleted->sql_name, deleted->sql_name);
     }
-    add_condition(text, "AND", version_guard_for_delete(&writer->guard, "s"));
+    add_condition(text, "AND", version_guard_for_delete(&guard, "s"));
 }
 
 /* Deletes one row of a table without a key. The statement fails if the table has no equal one. */

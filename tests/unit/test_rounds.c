@@ -127,11 +127,12 @@ static void table_apply(struct stored *table, const struct round_row *item, bool
 {
     struct stored *row = table_row(table, item);
 
-    if (item->erases) {
-        *row = (struct stored){.was_deleted = true};
+    if ((item->writes || item->is_guarded) && row->is_there && item->rank < row->rank &&
+        (is_version || item->source != row->source)) {
         return;
     }
-    if (row->is_there && item->rank < row->rank && (is_version || item->source != row->source)) {
+    if (item->erases) {
+        *row = (struct stored){.was_deleted = true};
         return;
     }
     row->is_there = true;
@@ -194,6 +195,7 @@ static void a_plan_leaves_the_table_that_its_rows_leave_one_by_one(void **state)
         enum table_order order = seed % 4 == 0 ? draw_below(&random, ORDER_SINGLE + 1) : ORDER_FREE;
         bool has_capitals = draw_below(&random, 3) == 0;
         bool is_version = draw_below(&random, 2) == 0;
+        bool guards_deletes = !is_version && draw_below(&random, 2) == 0;
         struct stored expected[KEYS] = {0}, found[KEYS] = {0};
         struct round_row items[ROWS_MAX];
         struct round_row **plan;
@@ -204,6 +206,7 @@ static void a_plan_leaves_the_table_that_its_rows_leave_one_by_one(void **state)
         }
         for (size_t i = 0; i < count; i++) {
             items[i] = round_row_draw(&random, i, has_capitals, is_version);
+            items[i].is_guarded = items[i].erases && guards_deletes;
             should_refuse |= table_refuses(expected, &items[i]);
             table_apply(expected, &items[i], is_version);
         }

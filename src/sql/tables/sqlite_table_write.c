@@ -239,7 +239,10 @@ static char *statement_text(const struct sqlite_writer *writer, enum table_state
     const char *version = writer->settings->version;
     char *is_own_row = mem_print("?%zu", 2 * def->count + 2);
     struct version_guard guard = {.is_ledger = true,
+                                  .has_key = writer->table->key != NULL,
                                   .is_retry = writer->table->is_retry,
+                                  .is_judged =
+                                      writer->table->is_retry && writer->sql->run->later != NULL,
                                   .is_own_row = is_own_row,
                                   .is_one_partition = writer->table->is_one_partition};
     struct buffer text = {0};

@@ -35,10 +35,10 @@ static struct round_row **planning_find(const struct planning *planning, struct 
  * affected other tables, and columns that the write doesn't set. */
 static bool round_row_overwrites(const struct round_row *later, const struct round_row *earlier)
 {
-    if (later->erases) {
+    if (later->erases && !later->is_guarded) {
         return true;
     }
-    if (!later->writes || !earlier->writes) {
+    if (!later->erases && (!later->writes || !earlier->writes)) {
         return false;
     }
     if (later->kept != 0 && later->kept != earlier->kept) {
@@ -90,10 +90,10 @@ static bool planning_may_leave_out(const struct planning *planning, const struct
     }
     /* Keys aren't exact here: a row in between may have this key in another spelling. A delete
      * undoes that row too, but `earlier` may decide whether it is refused. */
-    if (later->erases) {
+    if (later->erases && !later->is_guarded) {
         return planning->last_needing == NULL || planning->last_needing < earlier;
     }
-    /* A write replaces `earlier` only if all rows since are in its round and from its source.
+    /* Any other row replaces `earlier` only if all rows since are in its round and from its source.
      * Otherwise the table would keep that spelling, or the version guard would never compare with
      * `earlier`. */
     if (earlier->round != planning->top || earlier < planning->source_first) {

@@ -26,7 +26,7 @@ struct round_row {
     bool has_own_round; /* no other row may be in its round, or be moved past it */
     bool is_needed;     /* it may not be left out */
     bool may_need_row;  /* it may be refused if the table has no row with its key */
-    bool erases;        /* it deletes the row with its key, whatever that has */
+    bool erases;        /* it deletes the row with its key; `is_guarded` may spare it */
     bool writes;
     bool key_is_exact; /* no other text is the same key (column_tells_apart) */
     struct bytes key;  /* null = it has none */
@@ -40,7 +40,7 @@ struct round_row {
      * known, or other rows may depend on more than these. */
     uint64_t unique;
     bool is_guarded; /* a version guard may skip it */
-    /* With a version guard (version_guard.h), a write overwrites an earlier one only if it has the
+    /* With a version guard (version_guard.h), a row overwrites an earlier one only if it has the
      * same `source` (a hash of topic and partition) and at least that `rank` (version or
      * timestamp). Without a guard both are 0. */
     bool has_rank;

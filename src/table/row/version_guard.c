@@ -161,6 +161,9 @@ static char *version_guard_for_retry(const struct version_guard *guard, const ch
     if (timestamp == NULL) {
         return NULL;
     }
+    if (guard->is_judged && guard->has_key && guard->version == NULL) {
+        return version_guard_not_lower(timestamp, values); /* no later record has written the row */
+    }
     /* A row of the same millisecond may be the newer one, unless this batch has written it. */
     return mem_print("(%s.%s > t.%s OR (%s.%s = t.%s AND %s)) IS NOT FALSE", values,
                      timestamp->sql_name, timestamp->sql_name, values, timestamp->sql_name,
@@ -223,10 +226,22 @@ char *version_guard_for_write(const struct version_guard *guard, const char *val
     return NULL;
 }
 
-/* A tombstone has no version, so a delete always wins, unless it is retried. */
+/* Without a key, equal rows can't be told apart, so a delete takes any of them. */
+bool version_guard_spares_newer(const struct version_guard *guard)
+{
+    return guard->has_key && guard->parts[FROM_PARTITION] != NULL &&
+           guard->parts[FROM_TIMESTAMP] != NULL;
+}
+
+/* A tombstone has no version, so only the kafka_* columns decide. */
 char *version_guard_for_delete(const struct version_guard *guard, const char *values)
 {
-    return guard->is_retry ? version_guard_for_retry(guard, values) : NULL;
+    if (guard->is_retry) {
+        return version_guard_for_retry(guard, values);
+    }
+    return version_guard_spares_newer(guard)
+               ? version_guard_by(guard, NULL, guard->parts[FROM_TIMESTAMP], values)
+               : NULL;
 }
 
 char *version_guard_for_truncate(const struct version_guard *guard, const char *values)

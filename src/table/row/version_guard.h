@@ -9,8 +9,10 @@ struct version_guard {
     const struct column *parts[COLUMN_SOURCES]; /* the kafka_* columns; NULL = not written */
     const struct column *version;               /* output.table.version; NULL = none */
     bool is_ledger;                             /* the SQL is for SQLite */
+    bool has_key;                               /* a key finds the row */
     bool is_retry;                              /* the record was set aside earlier */
     bool spares_marked;                         /* … and a soft delete may have followed it */
+    bool is_judged;                             /* … or later_events_judge has passed it */
     bool is_one_partition;                      /* only one partition fills the table */
     /* True in SQL if this batch has written the row `t`; NULL = nothing tells that. */
     const char *is_own_row;
@@ -22,6 +24,9 @@ char *version_guard_for_write(const struct version_guard *guard, const char *val
 
 /* The same for a delete. */
 char *version_guard_for_delete(const struct version_guard *guard, const char *values);
+
+/* True: a delete that isn't retried leaves a newer row of another partition alone. */
+bool version_guard_spares_newer(const struct version_guard *guard);
 
 /* For a truncate, besides the condition of a delete: the row isn't another topic's. */
 char *version_guard_for_truncate(const struct version_guard *guard, const char *values);

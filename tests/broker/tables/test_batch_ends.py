@@ -126,7 +126,7 @@ def test_rows_from_sql_do_not_depend_on_batch_ends(comparison, draw, tmp_path):
 
 
 def test_between_partitions_the_latest_timestamp_counts_wherever_batches_end(comparison, draw):
-    """Without deletes, which count when they are read."""
+    """Without deletes, which leave no timestamp for a later batch."""
     columns = "a int, b text, kafka_partition int, kafka_timestamp bigint"
     tables = {"plain": Table(f"id int PRIMARY KEY, {columns}"),
               "checked": Table(f"id int PRIMARY KEY CHECK (id > 0), {columns}"),
