@@ -46,6 +46,7 @@ static void resource_name_configs(rd_kafka_ConfigResource_t *resource)
                                         "min.insync.replicas",
                                         "retention.ms",
                                         "cleanup.policy",
+                                        "delete.retention.ms",
                                         "message.timestamp.type",
                                         "message.timestamp.before.max.ms",
                                         "message.timestamp.after.max.ms"};
@@ -194,6 +195,8 @@ static void take_config(struct topic_info *info, const rd_kafka_ConfigEntry_t *e
         info->compacted = strstr(value, "compact") != NULL;
         snprintf(info->cleanup_policy, sizeof(info->cleanup_policy), "%s", value);
         info->own_cleanup_policy = is_own;
+    } else if (strcmp(name, "delete.retention.ms") == 0) {
+        info->delete_retention_ms = strtoll(value, NULL, 10);
     } else if (strcmp(name, "message.timestamp.type") == 0) {
         info->log_append_time = strcmp(value, "LogAppendTime") == 0;
     } else if (strcmp(name, "message.timestamp.before.max.ms") == 0) {

@@ -27,7 +27,7 @@ UNLISTED = {
         "everything is settled", "is unsettled", "no goodbye",
     ],
     "asks nothing: tells what holds from now on": [
-        "takes effect at the next start", "staged with another mapping",
+        "takes effect at the next start",
         "nobody read the log", "the service manager",
     ],
     "has its whole fix: the setting to change": [
@@ -54,11 +54,12 @@ RELAYED: dict[str, list[str | None]] = {
     "main.c": [None],  # the error that ends the program
     "markers.c": ["has a hanging transaction of this job"],
     "output_table_source.c": ["may differ from its source now"] * 2,
-    "patterns.c": ["isn't there any more: the job goes on without it"],
+    "patterns_look.c": ["isn't there any more: the job goes on without it"],
     "postgres.c": ["PostgreSQL doesn't answer"],
     "second_writer.c": ["both read the records between"],
     "sink.c": [None],  # --from-connect repeats the comments that it prints
     "slow_fetch_probe.c": [None],  # why a spare consumer is missing
+    "stage_drift.c": ["may differ from its source now"],
     "takeover_member.c": ["both read the records between"],
     "topic_pause.c": [None],  # the ledger's error
     "topics_inputs.c": ["both read the records between"],
@@ -70,7 +71,7 @@ RELAYS = re.compile(r"(%s|\W|input|waiting)*$|%s: %s; trying again%s|%s.* Signs 
 # Quotes that fit several warnings, and how many: a new warning can't hide behind an old quote.
 SHARED = {
     "waiting for it for ... s": 2, "a transaction is open": 3, "is set aside": 2,
-    "may differ from its source now": 2,
+    "may differ from its source now": 3,
     "nothing tells whether this is the newest ledger": 2,
     "a recovery would then stop": 2, "both read the records between": 3,
     "with a new producer": 3, "the service manager": 3,

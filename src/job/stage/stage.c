@@ -281,7 +281,7 @@ static bool staging_transaction(void *arg, struct err *err)
 {
     struct staging *staging = arg;
 
-    if (!staging_run(staging, err)) {
+    if (!staging_run(staging, err) || !staging_check_drift(staging, err)) {
         return false;
     }
     if (is_in_memory(staging)) {

@@ -70,6 +70,12 @@ void stage_make_room(struct job *job);
 /* The pipeline's run is committed: decides whether the next batch is a large one. */
 void stage_size_next(struct job *job);
 
+/* ---- stage_drift.c ---- */
+
+/* [txn] After a run of output.table that has succeeded: alerts if a topic has grown, or may have
+ * lost tombstones that the job hasn't read. */
+MUST_CHECK bool staging_check_drift(const struct staging *staging, struct err *err);
+
 /* ---- stage_retry.c ---- */
 
 /* The ranges that its records came from. */

@@ -1,5 +1,5 @@
-/* What a record of a run needs of its table: the table itself, more columns, or a longer key. The
- * run only notes that. It then ends with RUN_NEEDS_DDL, and is repeated after the statements. */
+/* What a record of a run needs of its table: the table itself, more columns, a longer key, or no
+ * rows. The run only notes that. It then ends with RUN_NEEDS_DDL, and is repeated afterwards. */
 #include "job/tables/output_table_internal.h"
 
 #include "table/ddl/append.h"
@@ -100,6 +100,57 @@ bool table_run_note_missing(struct table_run *table_run, struct target *target,
     return table_run_set_aside(table_run, record, table_run->row.fault, err);
 }
 
+/* ---- a snapshot that would double the rows ---- */
+
+/* True: the table has only the rows of the topic's earlier events, and the job can see whether it
+ * is empty. Then emptying it loses nothing. A member may take over in the middle of a snapshot. */
+static bool table_run_is_plain_copy(const struct table_run *table_run,
+                                    const struct topic_target *topic, uint32_t input)
+{
+    const struct config *config = table_run->targets->config;
+    const struct table_def *def = topic->target->def;
+    const struct source_table *source = &topic->drift.source;
+
+    if (batch_run_is_sample(table_run->run) || table_run->run->is_retry || config->group_share) {
+        return false;
+    }
+    if (table_run->run->partitions[input] != 1 || topic->target->topics.count > 1 ||
+        source->has_several_sources || def->parts[FROM_TOPIC] != NULL) {
+        return false; /* other rows may come between, or are there already */
+    }
+    if (config->table.key == TABLE_KEY_NONE || config->table.deletes != TABLE_DELETES_APPLY ||
+        def->is_appended || def->parts[FROM_DELETED] != NULL || def->parts[FROM_VALUE] != NULL ||
+        table_def_column(def, "op", strlen("op"), 0) != NULL) {
+        return false; /* it keeps history */
+    }
+    return source->key.count == 0 && def->key_count == 0 &&
+           (def->dialect->is_ledger || def->postgres.takes_copy);
+}
+
+/* The record begins that snapshot. True: the table gets earlier records of the batch first.
+ * Otherwise the run ends as for DDL, and output_table_judge_near_misses looks at the table. */
+static bool table_run_meet_snapshot(struct table_run *table_run, struct topic_target *topic,
+                                    size_t record)
+{
+    const struct input_record *input = &table_run->run->records->items[record];
+    struct target *target = topic->target;
+
+    topic->drift.doubles_rows = false;
+    if (target->def == NULL || table_run->rekeyed != NULL) {
+        return false; /* the run is repeated */
+    }
+    if (!table_run_is_plain_copy(table_run, topic,
+                                 table_run->run->batch->ranges[input->range].input)) {
+        drift_note_doubled_rows(&topic->drift);
+        return false;
+    }
+    if (target->run_records == 0 && target->was_empty_at != input->offset + 1) {
+        target->must_be_empty_at = input->offset + 1;
+        table_run->needs_ddl = true;
+    }
+    return target->run_records > 0;
+}
+
 /* ---- a key that has gained fields ---- */
 
 bool table_run_ends_before(struct table_run *table_run, const struct change *change, size_t record)
@@ -110,8 +161,11 @@ bool table_run_ends_before(struct table_run *table_run, const struct change *cha
     uint32_t range = run->records->items[record].range;
     bool has_gained = target->def != NULL &&
                       alter_check_key(&target->alter, target->def, change, &topic->drift.source);
+    bool is_turn =
+        (topic->drift.doubles_rows && table_run_meet_snapshot(table_run, topic, record)) ||
+        has_gained;
 
-    if (table_run->rekeyed == NULL && has_gained) {
+    if (table_run->rekeyed == NULL && is_turn) {
         table_run->rekeyed = target;
         table_run->rekeyed_record = record;
         table_run->ends = mem_array(run->batch->range_count, sizeof(*table_run->ends));
@@ -120,7 +174,7 @@ bool table_run_ends_before(struct table_run *table_run, const struct change *cha
         }
     }
     if (table_run->rekeyed == NULL ||
-        (target == table_run->rekeyed && !has_gained && table_run->ends[range] == SIZE_MAX)) {
+        (target == table_run->rekeyed && !is_turn && table_run->ends[range] == SIZE_MAX)) {
         target->run_records++;
     } else if (table_run->ends[range] == SIZE_MAX) {
         table_run->ends[range] = record;

@@ -77,7 +77,7 @@ bool output_table_store_mapping(struct output_table *table, int64_t wall_ms, str
 static bool output_table_check_missing(const struct output_table *table,
                                        const struct target *target, struct err *err)
 {
-    bool is_gone = false;
+    bool is_gone = target->has_upsert; /* a member has asked the database */
 
     if (!config_shares_database(table->targets->config) &&
         !output_table_has_upsert(table, target, &is_gone, err)) {
@@ -181,6 +181,29 @@ bool output_table_check_expired(const struct output_table *table, const struct t
     return ok;
 }
 
+static bool target_check_empty(struct target *target, const struct table_catalog *catalog,
+                               struct err *err)
+{
+    bool has_rows = false;
+
+    if (target->must_be_empty_at == 0) {
+        return true;
+    }
+    if (!catalog->has_values(catalog->arg, target->def, NULL, &has_rows, err)) {
+        return false;
+    }
+    if (has_rows) {
+        err_set(err, ERR_DECISION, 0,
+                "%s has no key, and a snapshot begins again in '%s', so each row would be there "
+                "twice. If the snapshot has only some rows, or others fill the table too, see "
+                "oncesink-drift(7), A snapshot without a key. Otherwise run: DELETE FROM %s",
+                target->name, target->topics.items[0], target->def->name);
+        return target_blame(target, err);
+    }
+    target->was_empty_at = target->must_be_empty_at;
+    return true;
+}
+
 bool output_table_judge_near_misses(struct output_table *table, const struct table_catalog *catalog,
                                     struct err *err)
 {
@@ -196,6 +219,7 @@ bool output_table_judge_near_misses(struct output_table *table, const struct tab
                output_table_has_upsert(table, target, &has_upsert, err)) &&
               near_miss_judge(table->targets, target, has_upsert, catalog, err)) ||
              target_blame(target, err);
+        ok = ok && target_check_empty(target, catalog, err);
     }
     return ok;
 }

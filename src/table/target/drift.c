@@ -325,13 +325,17 @@ static void drift_observe_snapshot(struct drift *drift, const struct change_sour
     }
     source->snapshot = position;
     drift->has_changed = true;
-    if (drift_is_known(drift)) {
-        strlist_add(&drift->signs,
-                    mem_print("a full snapshot begins again. %s",
-                              source->key.count > 0
-                                  ? "Rows that the source has deleted meanwhile stay in the copy"
-                                  : "The table has no key, so the copy gets all rows twice"));
+    drift->doubles_rows = drift_is_known(drift) && source->key.count == 0;
+    if (source->key.count > 0) {
+        strlist_add(&drift->signs, mem_text("a full snapshot begins again. Rows that the source "
+                                            "has deleted meanwhile stay in the copy"));
     }
+}
+
+void drift_note_doubled_rows(struct drift *drift)
+{
+    strlist_add(&drift->signs, mem_text("a new snapshot begins, and the table has no key. So the "
+                                        "copy gets all rows twice"));
 }
 
 /* ---- an event ---- */

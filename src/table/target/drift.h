@@ -22,6 +22,7 @@ struct drift {
     struct field_map *map;      /* borrowed, or NULL: an excluded field gives no sign */
     struct source_table source; /* empty until drift_is_known */
     bool has_changed;           /* since drift_reset */
+    bool doubles_rows;          /* a snapshot begins again, without a key. The caller resets it */
     struct strlist signs;      /* since drift_reset; each says what happened, and what may differ */
     struct strlist new_fields; /* this process has seen them appear in the source */
 
@@ -51,6 +52,9 @@ static inline bool drift_is_of_mysql(const struct drift *drift)
  * field counts as new if `def` has no column for it. Pass NULL if the table may lack columns on
  * purpose. */
 void drift_observe(struct drift *drift, const struct change *change, const struct table_def *def);
+
+/* Adds the sign for `doubles_rows`. */
+void drift_note_doubled_rows(struct drift *drift);
 
 /* Adds the sign that the keys of `other_topic` may hit this topic's rows, and sets
  * `shares_keys`. */

@@ -406,6 +406,7 @@ void target_begin_run(struct target *target)
     free(target->near_miss.field);
     target->near_miss.field = NULL;
     target->run_records = 0;
+    target->must_be_empty_at = 0;
     unplaced_fields_deinit(&target->unplaced);
     ddl_deinit(&target->ddl);
     target->has_run_fields = false;

@@ -31,7 +31,7 @@ struct target {
     char *schema;          /* in quotes; NULL = none is named */
     struct strlist topics; /* that fill it */
     bool is_compacted;     /* the brokers say so of these topics; asked before any DDL */
-    bool has_upsert; /* the ledger says that the job has written a row; false = not asked yet */
+    bool has_upsert;       /* the job has written a row; false = not asked yet */
 
     struct table_def *def; /* NULL = it is missing, or the catalog wasn't asked yet */
     int64_t asked_ms;      /* when the catalog was asked, CLOCK_MONOTONIC; 0 = never */
@@ -54,6 +54,9 @@ struct target {
         size_t column;
         bool has_shared_batch; /* members may have written rows, which this ledger needn't know */
     } near_miss;
+    /* A snapshot that would double the rows begins at an offset. These are that offset plus 1. */
+    int64_t must_be_empty_at; /* this run has met one; 0 = none */
+    int64_t was_empty_at;     /* the table was empty before it */
 };
 
 struct topic_target {
