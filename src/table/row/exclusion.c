@@ -72,7 +72,7 @@ static bool paths_begin(const struct field_map *map, const char *names, size_t s
 /* True: an excluded path leads into a field of this row or key. Most records end here. */
 static bool paths_enter(const struct field_map *map, yyjson_val *row)
 {
-    yyjson_obj_iter names = yyjson_obj_iter_with(row);
+    yyjson_obj_iter names = yyjson_obj_iter_with(map->paths.count > 0 ? row : NULL);
 
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
         if (value_may_have_fields(yyjson_obj_iter_get_val(name)) &&
@@ -312,6 +312,22 @@ static bool event_has_field(const struct change *change, const char *name)
            field_type_member(change->row.type, name) != NULL;
 }
 
+/* True: the event has the source's fields in their order, and no new one. Most events end here. */
+static bool event_has_known_fields(const struct change *change, const struct source_table *source)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(change->row.json);
+    size_t at = 0;
+
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        if (at < source->count && strcmp(source->fields[at].name, change_json_name(name)) == 0) {
+            at++;
+        } else if (strncmp(change_json_name(name), "__", 2) != 0) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Counts the excluded fields that the source's table has lost, less those that it has gained. */
 static int event_count_lost(const struct field_map *map, const struct change *change,
                             const struct source_table *source, const char **name_out)
@@ -330,6 +346,27 @@ static int event_count_lost(const struct field_map *map, const struct change *ch
     return count;
 }
 
+static bool row_refuse_rename(struct row *row, struct field_map *map, const char *lost,
+                              const char *name)
+{
+    const struct table_settings *settings = &map->config->table;
+    char *entry = mem_print("%s.%s", map->scope.topic, name);
+    char *pair = mem_print("%s:%s", entry, field_map_column_name(map, name));
+    char *rename = mapping_advice("rename", settings->rename, ROW_FAULT_SIZE / 4, pair);
+    char *exclude = mapping_advice("exclude", settings->exclude, ROW_FAULT_SIZE / 4, entry);
+
+    row_refuse_table(
+        row,
+        "the topic '%s' has lost the excluded field %s, and gained %s. If that is a new "
+        "field which the table may have, %s. If the source has renamed it, %s",
+        map->scope.topic, lost, name, rename, exclude);
+    free(exclude);
+    free(rename);
+    free(pair);
+    free(entry);
+    return false;
+}
+
 /* Exclusions go by name. False: an excluded field has gone while another one has come, so the
  * source may have renamed it. */
 static bool event_check_renames(struct field_map *map, const struct change *change,
@@ -340,7 +377,8 @@ static bool event_check_renames(struct field_map *map, const struct change *chan
     const struct change_source *origin;
     const char *lost = "";
 
-    if (!change->is_debezium || source->count == 0 || change->row.is_string ||
+    if (map->paths.count == 0 || !change->is_debezium || source->count == 0 ||
+        change->row.is_string || event_has_known_fields(change, source) ||
         event_count_lost(map, change, source, &lost) <= 0) {
         return true;
     }
@@ -351,18 +389,10 @@ static bool event_check_renames(struct field_map *map, const struct change *chan
     }
     for (yyjson_val *each; (each = yyjson_obj_iter_next(&names)) != NULL;) {
         const char *name = change_json_name(each);
-        const char *topic = map->scope.topic;
 
         if (source_table_field(source, name) == NULL && strncmp(name, "__", 2) != 0 &&
             !field_map_excludes(map, name) && !mapping_lists(&map->scope, settings->rename, name)) {
-            return row_refuse_table(
-                row,
-                "the topic '%s' has lost the excluded field %s, and gained %s. If that is a new "
-                "field which the table may have, set output.table.rename = %s%s%s.%s:%s. If the "
-                "source has renamed it, set output.table.exclude = %s, %s.%s",
-                topic, lost, name, settings->rename != NULL ? settings->rename : "",
-                settings->rename != NULL ? ", " : "", topic, name, field_map_column_name(map, name),
-                settings->exclude, topic, name);
+            return row_refuse_rename(row, map, lost, name);
         }
     }
     return true;
