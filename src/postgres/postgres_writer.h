@@ -4,7 +4,8 @@
  *     postgres_bad_value.c   which of a row's values is the cause
  *     postgres_resets.c      what the answers of writes tell
  *     postgres_partitions.c  which rows need only their own partition
- *     postgres_lines.c       what the rows are, and their values for PostgreSQL
+ *     postgres_lines.c       what the rows are
+ *     postgres_values.c      their values for PostgreSQL
  *     postgres_statement.c   the SQL
  *
  * Main thread. */
@@ -164,6 +165,12 @@ void postgres_writer_deinit(struct postgres_writer *writer);
 
 /* After that: fills `rows`, and all that depends on their values. */
 void postgres_writer_read_rows(struct postgres_writer *writer);
+
+/* ---- postgres_values.c ---- */
+
+/* Removes the flag from a value of the column, and returns the flag's letter for PostgreSQL. */
+char postgres_writer_take_flag(const struct postgres_writer *writer, const struct column_map *map,
+                               struct bytes *value, bool *is_text_out);
 
 /* Removes the column's value from the rest of a line, and returns it as PostgreSQL gets it. It is
  * valid until the next call. */
