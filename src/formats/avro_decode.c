@@ -11,7 +11,6 @@
 
 #include <endian.h>
 #include <inttypes.h>
-#include <stdio.h>
 
 enum { EMPTY_VALUES_MAX = 100000 };
 
