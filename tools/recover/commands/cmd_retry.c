@@ -344,8 +344,8 @@ static bool retry_from_ledger(struct survey *survey, struct err *err)
     return ok;
 }
 
-/* The job looks for later records only behind change events. Of others only a person can know, so
- * the answer says that before --yes. */
+/* The job can't look for the later records of a row without its record. Only a person can know
+ * them, so the answer says that before --yes. */
 static bool retry_records(struct survey *survey, struct err *err)
 {
     const struct config *config = survey->config;
@@ -356,10 +356,10 @@ static bool retry_records(struct survey *survey, struct err *err)
         config->table.key != TABLE_KEY_NONE) {
         answer_add(
             &survey->answer,
-            "A table with a key may have had later records for these rows. For a change "
-            "event the job looks in its partition first, and leaves it out if it is "
-            "outdated. Any other record, or a row that is kept without its record, brings a "
-            "deleted row back, unless the table marks deleted rows. Without "
+            "A table with a key may have had later records for these rows. The job looks in "
+            "a record's partition first, and leaves it out if it is outdated. But a row that is "
+            "kept without its record brings a deleted row back, unless the table marks deleted "
+            "rows. Without "
             "kafka_offset and kafka_partition it may also replace a newer row, or lose "
             "against an older one of its millisecond. So it is with a row in which these "
             "columns are NULL, since they were added later. If that can happen, choose records "
