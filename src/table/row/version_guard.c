@@ -187,8 +187,9 @@ static char *version_guard_for_retried_version(const struct version_guard *guard
     char *is_higher = version_guard_compare(guard, values, ">");
     char *is_alive = deleted == NULL ? mem_text("true") : version_guard_not_lower(deleted, values);
     char *is_later = version_guard_for_retry(guard, values);
+    const char *without_columns = guard->is_judged ? "true" : is_alive; /* no delete has followed */
     char *all = mem_print("(%s AND ((%s AND %s) OR %s))", not_lower, is_higher, is_alive,
-                          is_later != NULL ? is_later : is_alive);
+                          is_later != NULL ? is_later : without_columns);
 
     free(not_lower);
     free(is_higher);

@@ -201,9 +201,11 @@ def test_a_retry_replaces_a_row_of_its_millisecond_only_if_it_has_written_it(new
     assert (story.table(), story.aside()) == ([1, 21], [])
 
 
-def test_a_retried_record_replaces_an_earlier_one_of_its_millisecond(new_story, database):
-    story = new_story([], table=f"(id int PRIMARY KEY, {SMALL}, kafka_timestamp bigint)", **SET_ASIDE)
-    send_in_one_millisecond(story, (1, {"a": 1}), (1, {"a": 10}))
+@pytest.mark.parametrize("column, settings", [("kafka_timestamp bigint", {}), ("b int", {"output.table.version": "a"})],
+                         ids=["timestamp", "version"])
+def test_a_retried_record_replaces_what_earlier_ones_of_its_millisecond_have_left(new_story, database, column, settings):
+    story = new_story([], table=f"(id int PRIMARY KEY, {SMALL}, kafka_deleted boolean, {column})", **SET_ASIDE, **settings)
+    send_in_one_millisecond(story, (1, {"a": 1}), (1, None), (1, {"a": 10}))
     story.run()
     database.run(MEND)
     story.do("retry")
