@@ -36,7 +36,8 @@ bool database_progress_ask(struct database_progress *progress, struct postgres *
     if (progress->verdict != ROWS_AHEAD) {
         return true;
     }
-    if (!ledger_database_load(ledger, &later, staged, err)) {
+    if ((beside && !ledger_read_again(ledger, err)) ||
+        !ledger_database_load(ledger, &later, staged, err)) {
         return false;
     }
     if (later.batch > progress->written.batch || staged[0] != '\0') {
