@@ -1,7 +1,7 @@
 /* Each part asks and prints on its own:
  *
  *     brokers, log-in → topics: partitions, settings, permissions → codec → schema registry
- *     → database → group → ledger → what wasn't tested
+ *     → database → group → ledger → what wasn't tested → the rules of output.table
  *
  * Warnings begin with "?" (the job runs, but look), faults with "!" (it won't run, or it will
  * stop). */
@@ -13,22 +13,25 @@
 #include "config/config_format.h"
 #include "config/config_inputs.h"
 #include "config/config_tools.h"
+#include "job/core/range_reader.h"
 #include "job/core/transaction.h"
 #include "job/guards/clusters.h"
 #include "job/guards/patterns.h"
 #include "job/serde/schema_cache.h"
+#include "job/serde/serde.h"
 #include "job/stage/pipeline.h"
 #include "kafka/client.h"
 #include "kafka/create_topic.h"
 #include "kafka/group_offsets.h"
 #include "kafka/list_offsets.h"
 #include "kafka/topic_sides.h"
-#include "ledger/ledger.h"
+#include "ledger/ledger_scratch.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 enum { PATIENCE_MS = 30000, ANSWER_MS = 10000, MINUTE_MS = 60000 };
 
@@ -57,13 +60,13 @@ void check_warn(struct check *check, const char *format, ...)
 void check_fault(struct check *check, const char *format, ...)
 {
     va_list args;
+    char text[2 * ERR_TEXT_MAX];
 
-    fputs("       ! ", check->out);
     va_start(args, format);
-    vfprintf(check->out, format, args);
+    vsnprintf(text, sizeof(text), format, args);
     va_end(args);
-    fputc('\n', check->out);
-    check->faults++;
+    fprintf(check->out, "       ! %s\n", text);
+    strlist_add(&check->faults, mem_text(text));
 }
 
 /* ---- topics ---- */
@@ -76,11 +79,9 @@ static bool uses_errors(const struct config *config)
 /* The ledger knows outputs that no longer have the form of the settings. */
 static bool find_topics(struct check *check, struct config *config, struct err *err)
 {
-    struct ledger *ledger = check_open_ledger(check);
-    bool ok;
+    bool ok =
+        patterns_find(config, check->admin[SIDE_INPUTS], check->ledger, &check->patience, err);
 
-    ok = patterns_find(config, check->admin[SIDE_INPUTS], ledger, &check->patience, err);
-    ledger_close(ledger);
     if (ok && config->input_topics.count == 0) {
         check_say(check, "input", config->input_patterns.items[0],
                   "matches no topic yet: the job will wait for one");
@@ -502,6 +503,26 @@ static bool find_ledger(struct check *check, struct err *err)
     return check->topic_fault.kind != ERR_TEMPORARY;
 }
 
+/* An older ledger is read through a copy. The scratch's comes first, so one exists at a time. */
+static bool check_open_ledgers(struct check *check, struct err *err)
+{
+    const struct config *config = check->config;
+    const char *path = check->view.path;
+
+    if ((config->output_table != NULL || config->database != NULL) &&
+        !ledger_scratch_open(path, config->job_name, false, &check->scratch, err)) {
+        return false;
+    }
+    if (access(path, F_OK) == 0 && !ledger_open_to_read(path, &check->ledger, err)) {
+        check->ledger_fault = *err;
+    }
+    return config->output_table == NULL ||
+           ((check->ledger == NULL ||
+             ledger_scratch_copy_inputs(check->scratch, check->ledger, err)) &&
+            serde_open(config, check->scratch, NULL, NULL, &check->serde, err) &&
+            range_reader_new(config, CLIENT_INPUT, &check->sampler, err));
+}
+
 bool check_open(struct check *check, struct config *config, bool sends_rows, FILE *out,
                 struct err *err)
 {
@@ -510,7 +531,7 @@ bool check_open(struct check *check, struct config *config, bool sends_rows, FIL
         check->reach[side] = config_tools_reach(config, side);
     }
     if (!client_new_admins(config, check->admin, err) || !find_ledger(check, err) ||
-        !find_topics(check, config, err)) {
+        !check_open_ledgers(check, err) || !find_topics(check, config, err)) {
         return false;
     }
     check->default_topic = sends_rows ? pipeline_default_topic(config) : NULL;
@@ -523,6 +544,11 @@ void check_close(struct check *check)
         free(check->reach[side]);
     }
     free(check->default_topic);
+    strlist_deinit(&check->faults);
+    range_reader_free(check->sampler);
+    serde_close(check->serde);
+    ledger_close(check->scratch);
+    ledger_close(check->ledger);
     ledger_view_close(&check->view);
     topic_sides_close(&check->metadata);
     client_free_admins(check->admin);
@@ -555,18 +581,21 @@ bool check_brokers(struct config *config, bool sends_rows, FILE *out, struct err
         if (config_stages_batches(config) && config_format_asks_registry(config)) {
             check_registry(&check);
         }
-        if (config->database != NULL) {
-            check_database(&check);
-        }
+        const bool has_tables = config->database == NULL || check_database(&check);
+
         if (config->ledger_topic != NULL) {
             check_ledger_topic(&check);
         }
         check_ledger(&check);
         say_untested(&check, sends_rows);
-        ok = check.faults == 0 || err_set(err, ERR_DECISION, 0,
-                                          "%u thing%s to be fixed before the job can run, "
-                                          "marked with !",
-                                          check.faults, check.faults == 1 ? " has" : "s have");
+        if (has_tables && config->output_table != NULL) {
+            check_rules(&check, true);
+        }
+        ok = check.faults.count == 0 ||
+             err_set(err, ERR_DECISION, 0,
+                     "%zu thing%s to be fixed before the job can run, "
+                     "marked with !",
+                     check.faults.count, check.faults.count == 1 ? " has" : "s have");
     }
     check_close(&check);
     return ok;

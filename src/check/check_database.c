@@ -4,10 +4,8 @@
 #include "base/mem.h"
 #include "base/strbuf.h"
 #include "job/database/database_admin.h"
-#include "job/database/database_columns.h"
 #include "job/database/second_writer.h"
 #include "job/stage/pipeline.h"
-#include "ledger/ledger_scratch.h"
 #include "table/target/row_line.h"
 
 #include <inttypes.h>
@@ -18,7 +16,6 @@ enum { ANSWER_MS = 10000 };
 struct checking {
     struct check *check;
     struct database_admin *admin;
-    struct ledger *scratch;
     struct pipeline *pipeline;
     struct database_progress progress;
 };
@@ -53,8 +50,7 @@ static bool checking_compare(struct checking *it, struct err *err)
 {
     const struct config *config = it->check->config;
     struct database_progress *progress = &it->progress;
-    struct ledger *own = check_open_ledger(it->check);
-    struct ledger *ledger = own != NULL ? own : it->scratch;
+    struct ledger *ledger = it->check->ledger != NULL ? it->check->ledger : it->check->scratch;
     struct err trouble;
     bool ok;
 
@@ -70,7 +66,6 @@ static bool checking_compare(struct checking *it, struct err *err)
             check_fault(it->check, "%s", trouble.text);
         }
     }
-    ledger_close(own);
     return ok;
 }
 
@@ -123,63 +118,6 @@ static bool checking_may_create(const struct check *check, const struct target *
     return ok;
 }
 
-/* It is created as the job would create it. */
-static bool checking_try_missing(struct checking *it, struct target *target, struct err *err)
-{
-    struct targets *targets = output_table_targets(it->pipeline->table);
-    char *statement;
-    bool ok;
-
-    check_sample_table(it->check, it->scratch, targets, target);
-    if (!database_admin_find_types(it->admin, target, err)) {
-        return false;
-    }
-    if (!targets->config->table.create_tables) {
-        check_say(it->check, "table", target->name, "is missing");
-        (void)database_columns_refuse(targets, target, err);
-        check_fault(it->check, "%s", err->text);
-        return true;
-    }
-    if (second_writer_is_watched(targets->config) && !checking_may_create(it->check, target, err)) {
-        check_say(it->check, "table", target->name, "is missing");
-        check_fault(it->check, "%s", err->text);
-        return true;
-    }
-    if (!ddl_has_columns(&target->ddl)) {
-        check_say(it->check, "table", target->name, "is created when its first record comes");
-        return true;
-    }
-    statement = target_statement(targets, target);
-    check_say(it->check, "table", target->name, "will be created: %s", statement);
-    ok = database_admin_try_create(it->admin, target, statement, err);
-    free(statement);
-    return ok;
-}
-
-/* A sample takes time, so a job that has run gets one only if it has a mapping. */
-static void checking_try_names(struct checking *it, struct target *target)
-{
-    struct targets *targets = output_table_targets(it->pipeline->table);
-    const struct table_settings *settings = &targets->config->table;
-    const bool is_new = database_admin_is_new_job(it->admin);
-    const bool may_stop = is_new && settings->upsert == TABLE_UPSERT_REPLACE &&
-                          row_usual_key(target->def, settings) != NULL;
-    struct err err;
-
-    if (is_new || mapping_is_set(settings)) {
-        check_sample_table(it->check, it->scratch, targets, target);
-    }
-    if (target->near_miss.field == NULL) {
-        return;
-    }
-    check_warn(it->check,
-               "the column %s doesn't get the field %s: see output.table.names and rename",
-               target->def->columns[target->near_miss.column].name, target->near_miss.field);
-    if (may_stop && !database_admin_judge_near_miss(it->admin, targets, target, &err)) {
-        check_fault(it->check, "%s", err.text);
-    }
-}
-
 static bool checking_write(struct checking *it, struct err *err)
 {
     const struct rows *shape = pipeline_shape(it->pipeline);
@@ -193,15 +131,13 @@ static bool checking_write(struct checking *it, struct err *err)
         struct rows rows = {0};
 
         if (targets->items[i]->def == NULL) {
-            ok = checking_try_missing(it, targets->items[i], err);
+            ok = !second_writer_is_watched(targets->config) ||
+                 checking_may_create(it->check, targets->items[i], err);
             continue;
         }
         row_line_add_shape(&rows, targets->items[i], &targets->config->table);
         ok = checking_try_rows(it, &rows.tables[0], err);
         rows_deinit(&rows);
-        if (ok) {
-            checking_try_names(it, targets->items[i]);
-        }
     }
     return ok;
 }
@@ -211,7 +147,7 @@ static void checking_warn(void *check, const char *text)
     check_warn(check, "%s", text);
 }
 
-void check_database(struct check *check)
+bool check_database(struct check *check)
 {
     const struct config *config = check->config;
     struct checking it = {
@@ -219,10 +155,10 @@ void check_database(struct check *check)
         .admin = database_admin_new(config, (struct patience){.timeout_ms = ANSWER_MS})};
     bool is_shared = config_shares_database(config);
     struct err err;
+    const bool answers = pipeline_open(config, check->scratch, 0, &it.pipeline, &err) &&
+                         (is_shared ? checking_ask_shared(&it, &err) : checking_compare(&it, &err));
 
-    if (!ledger_scratch_open(check->view.path, config->job_name, false, &it.scratch, &err) ||
-        !pipeline_open(config, it.scratch, 0, &it.pipeline, &err) ||
-        !(is_shared ? checking_ask_shared(&it, &err) : checking_compare(&it, &err))) {
+    if (!answers) {
         check_say(check, "database", "output.database", "can't be used");
         check_fault(check, "%s", err.text);
     } else if (!database_admin_dry_run(it.admin, it.pipeline, &it.progress, &err) ||
@@ -232,6 +168,6 @@ void check_database(struct check *check)
         check_fault(check, "%s", err.text);
     }
     pipeline_close(it.pipeline);
-    ledger_close(it.scratch);
     database_admin_free(it.admin);
+    return answers;
 }

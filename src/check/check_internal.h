@@ -11,9 +11,6 @@
 #include <librdkafka/rdkafka.h>
 #include <stdio.h>
 
-struct target;
-struct targets;
-
 struct check {
     const struct config *config;
     FILE *out;
@@ -23,10 +20,15 @@ struct check {
     char *reach[SIDES];  /* for Kafka's tools (config_tools.h) */
     char *default_topic; /* of the rows that SQL sends; NULL = it sends none, or each names one */
     bool has_records;    /* some input partition isn't empty */
-    bool has_shared_offsets; /* the database of a shared job has some */
-    struct ledger_view view; /* all checks read this ledger */
-    struct err topic_fault;  /* why a start would refuse it; ERR_NONE = it wouldn't */
-    unsigned faults;
+    bool has_shared_offsets;      /* the database of a shared job has some */
+    struct ledger_view view;      /* all checks read this ledger */
+    struct err topic_fault;       /* why a start would refuse it; ERR_NONE = it wouldn't */
+    struct ledger *ledger;        /* the view's, to read; NULL = there is none, or … */
+    struct err ledger_fault;      /* … this is wrong with it */
+    struct ledger *scratch;       /* with output.table or output.database: for their pipelines */
+    struct serde *serde;          /* with output.table */
+    struct range_reader *sampler; /* with output.table; reads as the job does */
+    struct strlist faults;        /* what check_fault has printed */
 };
 
 /* Logs in to Kafka, and finds the topics. check_close follows also after a failure. */
@@ -45,16 +47,12 @@ void check_warn(struct check *check, const char *format, ...) __attribute__((for
 void check_fault(struct check *check, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* Notes in the target's `ddl` what the newest records of its first topic ask for. If its table
- * is there, it looks for a `near_miss` instead. */
-void check_sample_table(struct check *check, struct ledger *ledger, struct targets *targets,
-                        struct target *target);
+/* Log-in, tables, permissions, and which batch it has. False: it can't be used at all. */
+bool check_database(struct check *check);
 
-/* Log-in, tables, permissions, and which batch it has. */
-void check_database(struct check *check);
-
-/* To read; the caller closes it. NULL: there is none, or check_ledger will tell what is wrong. */
-struct ledger *check_open_ledger(const struct check *check);
+/* Tries the rules of output.table on the newest records, and prints the lines that the job needs.
+ * `may_create`: it also tries the statements that would create PostgreSQL's missing tables. */
+void check_rules(struct check *check, bool may_create);
 
 /* The group's offsets, and the ledger. The topics must have been found. */
 void check_ledger(struct check *check);

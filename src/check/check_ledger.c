@@ -192,7 +192,6 @@ static void check_first_start(struct check *check)
 /* The next start chooses the job's first offsets. */
 static bool check_is_new(const struct check *check, const struct mark_text *mark)
 {
-    struct ledger *ledger;
     struct ledger_inputs inputs = {0};
     struct err err;
     bool is_new;
@@ -200,10 +199,9 @@ static bool check_is_new(const struct check *check, const struct mark_text *mark
     if (check->config->group_share || mark->batch > MARK_BATCH_NONE) {
         return mark->batch < 0 && !check->has_shared_offsets;
     }
-    ledger = check_open_ledger(check);
-    is_new = ledger == NULL || (ledger_inputs_load(ledger, &inputs, &err) && inputs.count == 0);
+    is_new = check->ledger == NULL ||
+             (ledger_inputs_load(check->ledger, &inputs, &err) && inputs.count == 0);
     ledger_inputs_deinit(&inputs);
-    ledger_close(ledger);
     return is_new;
 }
 
@@ -248,7 +246,7 @@ static void check_start_group(struct check *check, bool is_new)
 
 void check_ledger(struct check *check)
 {
-    struct ledger *ledger = NULL;
+    struct ledger *ledger = check->ledger;
     struct mark_text mark;
     struct err err;
     size_t foreign;
@@ -275,7 +273,7 @@ void check_ledger(struct check *check)
     if (check->topic_fault.kind != ERR_NONE) {
         return; /* nothing tells which ledger would go on */
     }
-    if (access(check->view.path, F_OK) != 0) {
+    if (ledger == NULL && check->ledger_fault.kind == ERR_NONE) {
         check_folder(check, true);
         if (has_run_alone) {
             check_fault(check,
@@ -287,9 +285,9 @@ void check_ledger(struct check *check)
         }
         return;
     }
-    if (!ledger_open_to_read(check->view.path, &ledger, &err)) {
+    if (ledger == NULL) {
         check_say(check, "ledger", check->config->ledger_path, "can't be read");
-        check_fault(check, "%s", err.text);
+        check_fault(check, "%s", check->ledger_fault.text);
         return;
     }
     check_say(check, "ledger", check->config->ledger_path, "%shas settled batch %" PRId64,
@@ -309,15 +307,4 @@ void check_ledger(struct check *check)
                                      &check->patience, &err))) {
         check_fault(check, "%s", err.text);
     }
-    ledger_close(ledger);
-}
-
-struct ledger *check_open_ledger(const struct check *check)
-{
-    struct ledger *ledger = NULL;
-    struct err err;
-    bool ok =
-        access(check->view.path, F_OK) == 0 && ledger_open_to_read(check->view.path, &ledger, &err);
-
-    return ok ? ledger : NULL;
 }

@@ -12,99 +12,23 @@
 
 #include "base/clamp.h"
 #include "base/clock.h"
+#include "check/reading.h"
 #include "check/rehearsal.h"
-#include "job/core/range_reader.h"
-#include "job/stage/batch_load.h"
 #include "kafka/group_members.h"
 #include "kafka/group_offsets.h"
-#include "ledger/ledger_scratch.h"
 #include "table/target/target.h"
 
 #include <inttypes.h>
 
-enum {
-    TOPIC_OFFSETS = 200,
-    SHARE_OFFSETS = 10,    /* for one partition at a time: a single one may be a commit marker */
-    READ_BYTES = 32 << 20, /* of the records in memory */
-    READ_MS = 60000,       /* for a table's sample, and again for its later records */
-};
-
 struct rows_check {
     struct check check;
-    struct ledger *scratch;
     struct pipeline *pipeline;
-    struct serde *serde;
     struct database_admin *admin;
-    struct range_reader *sampler;  /* reads as the job does */
     struct range_reader *follower; /* also reads uncommitted records, as the old sink may */
     size_t equal;                  /* rows, of all tables */
 };
 
-/* The partitions of one table. Each range's `from` moves on as it is read. */
-struct reading {
-    struct batch batch;
-    struct listed_offset *listed; /* one for each range */
-    struct records records;
-    struct batch_loader loader; /* fills `records` */
-    bool has_bad_record;        /* the loader has failed */
-    int64_t deadline_ms;
-};
-
 /* ---- offsets ---- */
-
-static void reading_init(struct reading *reading, struct check *check, const struct target *target)
-{
-    struct batch *batch = &reading->batch;
-
-    *reading = (struct reading){0};
-    batch->definition.inputs = mem_array(target->topics.count, sizeof(struct definition_input));
-    batch->definition.input_count = target->topics.count;
-    for (uint32_t input = 0; input < target->topics.count; input++) {
-        char *topic = target->topics.items[input];
-        int32_t partitions = topic_sides_find(&check->metadata, SIDE_INPUTS, topic)->partitions;
-
-        batch->definition.inputs[input].topic = topic;
-        if (partitions == 0) {
-            check_say(check, "input", topic, "isn't there");
-            check_fault(check, "fix the name in input.topics");
-        }
-        for (int32_t partition = 0; partition < partitions; partition++) {
-            size_t at = batch->range_count++;
-
-            batch->ranges = mem_grow(batch->ranges, at + 1, sizeof(*batch->ranges));
-            batch->ranges[at] = (struct range){.input = input, .partition = partition};
-            reading->listed = mem_grow(reading->listed, at + 1, sizeof(*reading->listed));
-            reading->listed[at] = (struct listed_offset){
-                .topic = topic, .partition = partition, .time_ms = check->config->start_ms};
-        }
-    }
-}
-
-static void reading_deinit(struct reading *reading)
-{
-    records_deinit(&reading->records);
-    free(reading->batch.definition.inputs);
-    free(reading->batch.ranges);
-    free(reading->listed);
-}
-
-static bool reading_list(struct reading *reading, const struct check *check, enum offset_kind kind,
-                         struct err *err)
-{
-    return list_offsets_get(check->admin[SIDE_INPUTS], kind, reading->listed,
-                            reading->batch.range_count, &check->patience, err);
-}
-
-static bool reading_end_at(struct reading *reading, const struct check *check,
-                           enum offset_kind kind, struct err *err)
-{
-    bool ok = reading_list(reading, check, kind, err);
-
-    for (size_t i = 0; ok && i < reading->batch.range_count; i++) {
-        reading->batch.ranges[i].until = reading->listed[i].offset;
-    }
-    return ok;
-}
 
 /* `items` has room for each range. */
 static bool reading_ask_group(const struct reading *reading, const struct check *check,
@@ -137,31 +61,6 @@ static bool reading_end_at_group(struct reading *reading, const struct check *ch
     }
     free(items);
     return ok;
-}
-
-/* The partitions of a topic take turns, so the busy ones get what the others lack. `listed` has the
- * logs' starts. */
-static void reading_share_sample(struct reading *reading)
-{
-    const struct batch *batch = &reading->batch;
-    int *taken = mem_array(batch->definition.input_count, sizeof(*taken));
-
-    for (size_t i = 0; i < batch->range_count; i++) {
-        if (batch->ranges[i].until < reading->listed[i].offset) {
-            batch->ranges[i].until = reading->listed[i].offset;
-        }
-        batch->ranges[i].from = batch->ranges[i].until;
-    }
-    for (size_t turn = 0; turn < TOPIC_OFFSETS * batch->range_count; turn++) {
-        size_t i = turn / SHARE_OFFSETS % batch->range_count;
-        struct range *range = &batch->ranges[i];
-
-        if (range->from > reading->listed[i].offset && taken[range->input] < TOPIC_OFFSETS) {
-            range->from--;
-            taken[range->input]++;
-        }
-    }
-    free(taken);
 }
 
 static bool reading_plan_sample(struct reading *reading, const struct check *check, struct err *err)
@@ -239,59 +138,6 @@ static bool reading_is_done(const struct reading *reading)
     return true;
 }
 
-static bool reading_take(void *arg, size_t range, const rd_kafka_message_t *message,
-                         struct err *err)
-{
-    struct reading *reading = arg;
-
-    if (records_size(&reading->records) >= READ_BYTES) {
-        return err_set(err, ERR_STOPPED, 0, "the memory is full");
-    }
-    if (clock_monotonic_ms() > reading->deadline_ms) {
-        return err_set(err, ERR_TEMPORARY, 0,
-                       "'%s' wasn't read within %d s. If the old sink lags, let it catch up",
-                       reading->listed[range].topic, READ_MS / 1000);
-    }
-    reading->has_bad_record = !batch_load_message(&reading->loader, range, message, err);
-    return !reading->has_bad_record;
-}
-
-/* Replaces the records by the next ones, until all ranges are read or the memory is full. */
-static bool reading_fill(struct reading *reading, const struct rows_check *it,
-                         struct range_reader *reader, struct err *err)
-{
-    const struct patience patience = {.timeout_ms = READ_MS};
-    const size_t count = reading->batch.range_count;
-    struct range *ranges = reading->batch.ranges;
-    struct range_span *spans = mem_array(count, sizeof(*spans));
-    bool ok;
-
-    records_deinit(&reading->records);
-    reading->loader = (struct batch_loader){
-        .records = &reading->records, .serde = it->serde, .patience = &it->check.patience};
-    for (size_t i = 0; i < count; i++) {
-        spans[i] = (struct range_span){.topic = reading->listed[i].topic,
-                                       .partition = ranges[i].partition,
-                                       .from = ranges[i].from,
-                                       .until = ranges[i].until};
-    }
-    ok = range_reader_read(reader, spans, count, reading_take, reading, &patience, err) ||
-         (err->kind == ERR_STOPPED && !reading->has_bad_record);
-    for (size_t i = 0; i < count; i++) {
-        ranges[i].from = spans[i].from;
-    }
-    free(spans);
-    records_sort(&reading->records, count);
-
-    /* Retention may have deleted records meanwhile. The next rehearsal takes another sample. */
-    if (!ok && !reading->has_bad_record) {
-        const bool is_forbidden = err->cause == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED;
-
-        err->kind = is_forbidden ? ERR_DECISION : ERR_TEMPORARY;
-    }
-    return ok;
-}
-
 static void reading_tell_empty_topics(const struct reading *reading, struct check *check)
 {
     const struct batch *batch = &reading->batch;
@@ -320,7 +166,7 @@ static bool rows_check_follow(struct rows_check *it, struct rehearsal *rehearsal
 
     reading->deadline_ms = clock_monotonic_ms() + READ_MS;
     while (ok && !reading_is_done(reading) && rehearsal_needs_later(rehearsal)) {
-        ok = reading_fill(reading, it, it->follower, err) &&
+        ok = reading_fill(reading, it->follower, err) &&
              output_table_preview(it->pipeline->table, &run, take, rehearsal, err);
     }
     return ok;
@@ -390,7 +236,7 @@ static bool rows_check_table(struct rows_check *it, const struct target *target,
         return false;
     }
     reading->deadline_ms = clock_monotonic_ms() + READ_MS;
-    if (!reading_fill(reading, it, it->sampler, err)) {
+    if (!reading_fill(reading, check->sampler, err)) {
         return false;
     }
     reading_tell_empty_topics(reading, check);
@@ -421,10 +267,7 @@ static bool rows_check_open(struct rows_check *it, struct err *err)
     const struct config *config = it->check.config;
 
     it->admin = database_admin_new(config, it->check.patience);
-    return ledger_scratch_open(it->check.view.path, config->job_name, false, &it->scratch, err) &&
-           pipeline_open(config, it->scratch, 0, &it->pipeline, err) &&
-           serde_open(config, it->scratch, NULL, NULL, &it->serde, err) &&
-           range_reader_new(config, CLIENT_INPUT, &it->sampler, err) &&
+    return pipeline_open(config, it->check.scratch, 0, &it->pipeline, err) &&
            range_reader_new(config, CLIENT_INPUT_LOG, &it->follower, err) &&
            database_admin_load_tables(it->admin, it->pipeline, err);
 }
@@ -435,6 +278,14 @@ static bool rows_check_all(struct rows_check *it, struct err *err)
     struct check *check = &it->check;
     size_t unchecked = 0; /* tables */
 
+    for (size_t i = 0; i < check->config->input_topics.count; i++) {
+        const char *topic = check->config->input_topics.items[i];
+
+        if (topic_sides_find(&check->metadata, SIDE_INPUTS, topic)->partitions == 0) {
+            check_say(check, "input", topic, "isn't there");
+            check_fault(check, "fix the name in input.topics");
+        }
+    }
     for (size_t i = 0; i < targets->count; i++) {
         const size_t equal_before = it->equal;
         struct reading reading;
@@ -448,9 +299,10 @@ static bool rows_check_all(struct rows_check *it, struct err *err)
         }
         unchecked += it->equal == equal_before ? 1 : 0;
     }
+    check_rules(check, false);
     fprintf(check->out, "# not checked: constraints, triggers, %solder records\n",
             check->config->table.version != NULL ? "output.table.version, " : "");
-    if (check->faults > 0) {
+    if (check->faults.count > 0) {
         return err_set(err, ERR_DECISION, 0,
                        "the job would not have written the same rows: see the lines marked with !");
     }
@@ -482,12 +334,9 @@ bool check_rows(struct config *config, FILE *out, struct err *err)
     ok = check_open(&it.check, config, false, out, err) && rows_check_open(&it, err) &&
          rows_check_all(&it, err);
     fflush(out);
-    range_reader_free(it.sampler);
     range_reader_free(it.follower);
     database_admin_free(it.admin);
     pipeline_close(it.pipeline);
-    serde_close(it.serde);
-    ledger_close(it.scratch);
     check_close(&it.check);
     return ok;
 }

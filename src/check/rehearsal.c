@@ -196,31 +196,27 @@ static void rehearsal_delete(struct rehearsal *rehearsal, const struct table_key
     }
 }
 
-/* Fields that the job would drop, or give a new column. */
+/* What the rules allow, though the old sink has done otherwise. check_rules has the refusals. */
 static void rehearsal_check_fields(struct rehearsal *rehearsal, const struct row *row,
                                    struct place place)
 {
-    static const char DROPS[] = "the job would drop the field for the column";
     const struct table_def *def = rehearsal->def;
 
     for (size_t c = 0; c < def->count; c++) {
         if (row->cells[c].kind == CELL_ABSENT && row->fields[c].json != NULL &&
             !yyjson_is_null(row->fields[c].json) &&
             def->columns[c].generation != GENERATED_STORED) {
-            rehearsal_note(rehearsal, place, "", mem_print("%s %s", DROPS, def->columns[c].name));
+            rehearsal_note(
+                rehearsal, place, "",
+                mem_print("the job would drop the field for the column %s", def->columns[c].name));
         }
     }
-    for (size_t i = 0; i < row->extra_count; i++) {
+    for (size_t i = 0; rehearsal->settings->create_columns && i < row->extra_count; i++) {
         const char *name = field_map_column_name(def->map, change_json_name(row->extras[i]));
-        const struct column *alike = table_def_column_alike(def, name);
         char shown[TEXT_SHOWN_SIZE];
 
-        if (rehearsal->settings->create_columns) {
-            rehearsal_note(rehearsal, place, "",
-                           mem_print("the job would add the column %s", text_shown(name, shown)));
-        } else if (alike != NULL) {
-            rehearsal_note(rehearsal, place, "", mem_print("%s %s", DROPS, alike->name));
-        }
+        rehearsal_note(rehearsal, place, "",
+                       mem_print("the job would add the column %s", text_shown(name, shown)));
     }
     if (rehearsal->settings->deletes == TABLE_DELETES_MARK && def->parts[FROM_DELETED] == NULL) {
         rehearsal_note(rehearsal, place, "",

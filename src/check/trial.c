@@ -10,6 +10,7 @@
 #include "job/database/database_columns.h"
 #include "job/stage/bad_records.h"
 #include "job/stage/pipeline.h"
+#include "job/stage/table_check.h"
 #include "job/serde/serde.h"
 #include "sql/record_json.h"
 
@@ -333,6 +334,9 @@ static bool trial_mend(struct trial *trial, struct err *err)
     }
     if (err->kind != ERR_NONE || trial->run.outcome != RUN_NEEDS_DDL) {
         return false;
+    }
+    if (!table_check_new_keys(NULL, output_table_targets(trial->pipeline->table), err)) {
+        log_warning("unless the topic is compacted, the job will stop: %s", err->text);
     }
     return trial->config->database != NULL ? database_columns_assume_created(trial->pipeline, err)
                                            : output_table_run_ddl(trial->pipeline->table, 0, err);

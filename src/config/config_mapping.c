@@ -151,6 +151,9 @@ void config_mapping_derive(struct config *config)
         strlist_has(&entries, "debezium") ? TABLE_TYPES_DEBEZIUM : TABLE_TYPES_SCHEMA;
     config->table.names_time_zone = strcasestr(address, "TimeZone") != NULL;
     config->table.names_date_style = strcasestr(address, "DateStyle") != NULL;
+    if (config->table.rules == TABLE_RULES_APPEND && config->table.key == TABLE_KEY_AUTO) {
+        config->table.key = TABLE_KEY_NONE;
+    }
     strlist_deinit(&entries);
 }
 

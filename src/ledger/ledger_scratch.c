@@ -144,6 +144,24 @@ bool ledger_scratch_open(const char *path, const char *job, bool whole, struct l
     return true;
 }
 
+/* A ledger that has followed another one doesn't count that one's records. */
+static const char INPUTS_SQL[] =
+    "SELECT group_concat(printf('INSERT INTO main.oncesink_input (topic, partition, first_offset, "
+    "next_offset, began_offset, records) VALUES (%Q, %d, %d, %d, %s, %d)', topic, partition, "
+    "first_offset, next_offset, quote(began_offset), records + EXISTS (SELECT 1 FROM "
+    "oncesink_incarnation WHERE began_with = 'found')), ';') FROM oncesink_input "
+    "WHERE NOT is_retired";
+
+bool ledger_scratch_copy_inputs(struct ledger *ledger, struct ledger *own, struct err *err)
+{
+    char *sql = NULL;
+    bool ok = ledger_take_text(own, ledger_rows(own, err, INPUTS_SQL), &sql, err) &&
+              (sql == NULL || ledger_exec(ledger, sql, err));
+
+    free(sql);
+    return ok;
+}
+
 int64_t ledger_scratch_memory(void)
 {
     return sqlite3_memory_used();

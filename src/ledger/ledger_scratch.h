@@ -18,6 +18,10 @@
 MUST_CHECK bool ledger_scratch_open(const char *path, const char *job, bool whole,
                                     struct ledger **ledger_out, struct err *err);
 
+/* The scratch also gets the inputs of `own`, and so knows which topics the job has read. */
+MUST_CHECK bool ledger_scratch_copy_inputs(struct ledger *ledger, struct ledger *own,
+                                           struct err *err);
+
 /* So many bytes SQLite has taken in this process. Here the user's tables are among them, so the
  * limit for his SQL (user_sql_run) comes on top. */
 int64_t ledger_scratch_memory(void);

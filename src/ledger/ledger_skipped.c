@@ -80,6 +80,23 @@ void ledger_skipped_deinit(struct ledger_skipped *skipped)
     *skipped = (struct ledger_skipped){0};
 }
 
+bool ledger_skipped_each_aside(struct ledger *ledger, const struct ledger_record *from,
+                               void (*each)(void *arg, int64_t offset), void *arg, struct err *err)
+{
+    static const char SQL[] =
+        "SELECT offset FROM (SELECT topic, partition, offset FROM oncesink_set_aside "
+        "UNION ALL SELECT topic, partition, offset FROM oncesink_refused_row "
+        "UNION ALL SELECT topic, partition, offset FROM oncesink_skip) "
+        "WHERE topic = ? AND partition = ? AND offset >= ?";
+    sqlite3_stmt *row = ledger_rows(ledger, err, SQL, from->topic, from->partition, from->offset);
+    bool ok = true;
+
+    while (ledger_next(ledger, row, &ok, err)) {
+        each(arg, sqlite3_column_int64(row, 0));
+    }
+    return ok;
+}
+
 int64_t ledger_skipped_pass(const struct ledger_skipped *skipped, const char *topic,
                             int32_t partition, int64_t offset)
 {

@@ -35,6 +35,12 @@ MUST_CHECK bool ledger_skipped_load(struct ledger *ledger, struct ledger_skipped
                                     struct err *err);
 void ledger_skipped_deinit(struct ledger_skipped *skipped);
 
+/* Calls `each` for the partition's records from that offset on which the job has set aside, or
+ * which a person has given up. Of `from`, topic, partition and offset count. */
+MUST_CHECK bool ledger_skipped_each_aside(struct ledger *ledger, const struct ledger_record *from,
+                                          void (*each)(void *arg, int64_t offset), void *arg,
+                                          struct err *err);
+
 /* The first offset from `offset` on that isn't skipped. */
 int64_t ledger_skipped_pass(const struct ledger_skipped *skipped, const char *topic,
                             int32_t partition, int64_t offset);

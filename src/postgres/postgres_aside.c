@@ -197,6 +197,22 @@ bool postgres_aside_load(struct postgres *postgres, const char *job, enum aside_
     return ok;
 }
 
+bool postgres_aside_each(struct postgres *postgres, const char *job,
+                         const struct ledger_record *from, void (*each)(void *arg, int64_t offset),
+                         void *arg, struct err *err)
+{
+    char *where = mem_print(" AND topic = '%s' AND partition = %d AND record_offset >= %" PRId64,
+                            from->topic, (int)from->partition, from->offset);
+    const bool ok =
+        postgres_job_run(postgres, "SELECT record_offset FROM oncesink_set_aside", job, where, err);
+
+    for (int row = 0; ok && row < postgres_row_count(postgres); row++) {
+        each(arg, postgres_number(postgres, row, 0));
+    }
+    free(where);
+    return ok;
+}
+
 bool postgres_aside_count(struct postgres *postgres, const char *job,
                           struct aside_counts *counts_out, struct err *err)
 {

@@ -51,6 +51,12 @@ struct aside_counts {
     int64_t unsent, wanted;
 };
 
+/* As ledger_skipped_each_aside. */
+MUST_CHECK bool postgres_aside_each(struct postgres *postgres, const char *job,
+                                    const struct ledger_record *from,
+                                    void (*each)(void *arg, int64_t offset), void *arg,
+                                    struct err *err);
+
 /* Reads the whole table. */
 MUST_CHECK bool postgres_aside_count(struct postgres *postgres, const char *job,
                                      struct aside_counts *counts_out, struct err *err);

@@ -36,7 +36,7 @@ UNLISTED = {
         "the first batch of this new ledger", "gives them a cap", "reads what it writes",
     ],
     "has its whole fix: what to write in the SQL or the sample": [
-        "has no such field",
+        "has no such field", "unless the topic is compacted",
     ],
 }
 

@@ -6,7 +6,6 @@
 #include "job/database/database_columns.h"
 #include "postgres/postgres_source.h"
 #include "postgres/postgres_write.h"
-#include "table/target/near_miss.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -233,24 +232,96 @@ bool database_admin_find_foreign_keys(struct database_admin *admin, struct pipel
     return database_columns_find_foreign_keys(&columns, warn, arg, err);
 }
 
+/* ---- the rules of output.table ---- */
+
+static struct database_columns admin_columns(struct database_admin *admin,
+                                             struct pipeline *pipeline)
+{
+    return (struct database_columns){.postgres = admin->postgres,
+                                     .tables = &admin->tables,
+                                     .pipeline = pipeline,
+                                     .is_shared = config_shares_database(admin->config)};
+}
+
+static bool admin_check_moves(struct database_admin *admin, struct pipeline *pipeline,
+                              struct err *err)
+{
+    struct database_columns columns = admin_columns(admin, pipeline);
+    struct postgres_mapping stored = {0};
+    bool ok = postgres_job_read_mapping(admin->postgres, admin->config->job_name, &stored, err) &&
+              database_columns_check_moves(&columns, &stored, err);
+
+    admin->is_new_job = !stored.has_rows;
+    free(stored.text);
+    return ok;
+}
+
+/* The rules about two tables need all definitions. A table that is refused waits for its turn. */
+bool database_admin_begin_rules(struct database_admin *admin, struct pipeline *pipeline,
+                                struct err *err)
+{
+    const struct database_columns columns = admin_columns(admin, pipeline);
+
+    return (postgres_is_connected(admin->postgres) || postgres_connect(admin->postgres, err)) &&
+           admin_check_moves(admin, pipeline, err) &&
+           (database_columns_load(&columns, NULL, err) || err->kind == ERR_SETTINGS ||
+            err->kind == ERR_DECISION);
+}
+
+bool database_admin_load_target(struct database_admin *admin, struct pipeline *pipeline,
+                                struct target *target, struct err *err)
+{
+    const struct database_columns columns = admin_columns(admin, pipeline);
+
+    return database_columns_load_target(&columns, target, err);
+}
+
+bool database_admin_judge_ddl(struct database_admin *admin, struct pipeline *pipeline,
+                              struct target *target, struct err *err)
+{
+    struct database_columns columns = admin_columns(admin, pipeline);
+    const struct table_catalog catalog = database_columns_catalog(&columns);
+
+    target->near_miss.has_shared_batch = columns.is_shared && !admin->is_new_job;
+    /* Until the job's first start as a shared one, only its ledger knows what it has written. */
+    return (!columns.is_shared ||
+            postgres_offset_find_tables(admin->postgres, &columns.is_shared, err)) &&
+           output_table_judge_near_misses(pipeline->table, &catalog, err) &&
+           database_columns_find_types(admin->postgres, &target->ddl, err) &&
+           (target->def != NULL || !admin->config->table.create_tables ||
+            database_columns_check_new_table(&columns, target, err));
+}
+
+bool database_admin_try_create(struct database_admin *admin, const struct target *target,
+                               const char *statement, struct err *err)
+{
+    const bool ok = postgres_run(admin->postgres, mem_text("BEGIN"), err) &&
+                    database_columns_run(admin->postgres, target, statement, err);
+    struct err second;
+
+    return postgres_run(admin->postgres, mem_text("ROLLBACK"), ok ? err : &second) && ok;
+}
+
+bool database_admin_each_aside(struct database_admin *admin, const struct ledger_record *from,
+                               void (*each)(void *arg, int64_t offset), void *arg, struct err *err)
+{
+    bool has_tables;
+
+    return postgres_offset_find_tables(admin->postgres, &has_tables, err) &&
+           (!has_tables ||
+            postgres_aside_each(admin->postgres, admin->config->job_name, from, each, arg, err));
+}
+
 /* ---- a dry run ---- */
 
 bool database_admin_dry_run(struct database_admin *admin, struct pipeline *pipeline,
                             const struct database_progress *progress, struct err *err)
 {
     bool is_shared = config_shares_database(admin->config);
-    struct database_columns columns = {.postgres = admin->postgres,
-                                       .tables = &admin->tables,
-                                       .pipeline = pipeline,
-                                       .is_shared = is_shared};
-    struct postgres_mapping stored = {0};
-    bool ok = pipeline->table == NULL ||
-              (postgres_job_read_mapping(admin->postgres, admin->config->job_name, &stored, err) &&
-               database_columns_check_moves(&columns, &stored, err));
+    const struct database_columns columns = admin_columns(admin, pipeline);
 
-    admin->is_new_job = !stored.has_rows;
-    free(stored.text);
-    if (!ok || !database_columns_load(&columns, NULL, err) ||
+    if ((pipeline->table != NULL && !admin_check_moves(admin, pipeline, err)) ||
+        !database_columns_load(&columns, NULL, err) ||
         !postgres_run(admin->postgres, mem_text("BEGIN"), err)) {
         return false;
     }
@@ -268,20 +339,6 @@ bool database_admin_dry_run(struct database_admin *admin, struct pipeline *pipel
     return postgres_job_try(admin->postgres, err);
 }
 
-bool database_admin_is_new_job(const struct database_admin *admin)
-{
-    return admin->is_new_job;
-}
-
-bool database_admin_judge_near_miss(struct database_admin *admin, const struct targets *targets,
-                                    struct target *target, struct err *err)
-{
-    struct database_columns columns = {.postgres = admin->postgres};
-    const struct table_catalog catalog = database_columns_catalog(&columns);
-
-    return near_miss_judge(targets, target, false, &catalog, err);
-}
-
 bool database_admin_find_table(struct database_admin *admin, const char *name,
                                struct table_def **def_out, struct err *err)
 {
@@ -292,17 +349,6 @@ bool database_admin_try_rows(struct database_admin *admin, struct table_def *def
                              const struct rows_table *rows, struct err *err)
 {
     return postgres_write(admin->postgres, &(struct postgres_rows){.def = def, .rows = rows}, err);
-}
-
-bool database_admin_find_types(struct database_admin *admin, struct target *target, struct err *err)
-{
-    return database_columns_find_types(admin->postgres, &target->ddl, err);
-}
-
-bool database_admin_try_create(struct database_admin *admin, const struct target *target,
-                               const char *statement, struct err *err)
-{
-    return database_columns_run(admin->postgres, target, statement, err);
 }
 
 /* ---- for --check=rows ---- */

@@ -100,6 +100,30 @@ MUST_CHECK bool database_admin_find_foreign_keys(struct database_admin *admin,
                                                  void (*warn)(void *arg, const char *text),
                                                  void *arg, struct err *err);
 
+/* ---- the rules of output.table; nothing is changed ---- */
+
+/* Connects, calls database_columns_check_moves, and defines the tables of `pipeline`. */
+MUST_CHECK bool database_admin_begin_rules(struct database_admin *admin, struct pipeline *pipeline,
+                                           struct err *err);
+
+/* As database_columns_load_target. */
+MUST_CHECK bool database_admin_load_target(struct database_admin *admin, struct pipeline *pipeline,
+                                           struct target *target, struct err *err);
+
+/* After RUN_NEEDS_DDL: all that the job checks before it runs the target's DDL. */
+MUST_CHECK bool database_admin_judge_ddl(struct database_admin *admin, struct pipeline *pipeline,
+                                         struct target *target, struct err *err);
+
+/* Tries the statement that would create the target's table, and rolls it back. */
+MUST_CHECK bool database_admin_try_create(struct database_admin *admin, const struct target *target,
+                                          const char *statement, struct err *err);
+
+/* As postgres_aside_each. */
+MUST_CHECK bool database_admin_each_aside(struct database_admin *admin,
+                                          const struct ledger_record *from,
+                                          void (*each)(void *arg, int64_t offset), void *arg,
+                                          struct err *err);
+
 /* ---- a dry run ----
  *
  * The job's own statements run without any row, in a transaction that is never committed. So
@@ -110,15 +134,6 @@ MUST_CHECK bool database_admin_find_foreign_keys(struct database_admin *admin,
 MUST_CHECK bool database_admin_dry_run(struct database_admin *admin, struct pipeline *pipeline,
                                        const struct database_progress *progress, struct err *err);
 
-/* The job has written no batch yet. */
-bool database_admin_is_new_job(const struct database_admin *admin);
-
-/* As near_miss_judge, for such a job. */
-struct targets;
-MUST_CHECK bool database_admin_judge_near_miss(struct database_admin *admin,
-                                               const struct targets *targets, struct target *target,
-                                               struct err *err);
-
 /* *def_out belongs to `admin`. ERR_SETTINGS: there is no such table. */
 MUST_CHECK bool database_admin_find_table(struct database_admin *admin, const char *name,
                                           struct table_def **def_out, struct err *err);
@@ -126,14 +141,6 @@ MUST_CHECK bool database_admin_find_table(struct database_admin *admin, const ch
 /* Tries the statements that would write such rows. */
 MUST_CHECK bool database_admin_try_rows(struct database_admin *admin, struct table_def *def,
                                         const struct rows_table *rows, struct err *err);
-
-/* As database_columns_find_types, for the target's missing table. */
-MUST_CHECK bool database_admin_find_types(struct database_admin *admin, struct target *target,
-                                          struct err *err);
-
-/* Tries the statement that would create the target's table. */
-MUST_CHECK bool database_admin_try_create(struct database_admin *admin, const struct target *target,
-                                          const char *statement, struct err *err);
 
 /* ---- for --check=rows and forget, which only read ---- */
 

@@ -48,6 +48,10 @@ MUST_CHECK bool database_columns_alter(const struct database_columns *columns, s
 MUST_CHECK bool database_columns_find_types(struct postgres *postgres, struct ddl *ddl,
                                             struct err *err);
 
+/* Before the target's table is created. ERR_SETTINGS: it would lack rows, or another is meant. */
+MUST_CHECK bool database_columns_check_new_table(const struct database_columns *columns,
+                                                 const struct target *target, struct err *err);
+
 /* Inside a transaction: runs the statement that creates or alters the target's table. A missing
  * schema is created before. */
 MUST_CHECK bool database_columns_run(struct postgres *postgres, const struct target *target,

@@ -45,7 +45,7 @@ bool database_columns_refuse(const struct targets *targets, const struct target 
             statement == NULL ? "" : ". The records ask for: ", statement == NULL ? "" : statement);
     /* A statement that is cut off is of no use: log it whole instead. */
     if (statement != NULL && strlen(err->text) + 1 >= sizeof(err->text)) {
-        log_notice("the records of the missing table ask for: %s", statement);
+        log_error("the records of the missing table ask for: %s", statement);
         *strstr(err->text, ". The records") = '\0';
     }
     free(statement);
@@ -102,9 +102,9 @@ static bool columns_begin_creating(const struct database_columns *columns,
     "AND relkind IN ('r', 'p') WHERE n.oid = to_regnamespace(coalesce(%s, "                        \
     "quote_ident(current_schema())))"
 
-/* Before a table is created. A member's ledger doesn't know what other processes have written. */
-static bool columns_check_new_table(const struct database_columns *columns,
-                                    const struct target *target, struct err *err)
+/* A member's ledger doesn't know what other processes have written. */
+bool database_columns_check_new_table(const struct database_columns *columns,
+                                      const struct target *target, struct err *err)
 {
     struct postgres *postgres = columns->postgres;
     const struct output_table *table = columns->pipeline->table;
@@ -157,7 +157,7 @@ static bool columns_create_for(const struct database_columns *columns, struct ta
     if (is_done) {
         return database_columns_load_target(columns, target, err);
     }
-    if (is_new && !columns_check_new_table(columns, target, err)) {
+    if (is_new && !database_columns_check_new_table(columns, target, err)) {
         return false;
     }
     statement = target_statement(targets, target);

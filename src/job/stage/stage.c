@@ -29,6 +29,7 @@
 #include "job/core/keeper.h"
 #include "job/stage/bad_records.h"
 #include "job/stage/pipeline.h"
+#include "job/stage/table_check.h"
 #include "ledger/ledger_cache.h"
 #include "ledger/ledger_database.h"
 
@@ -137,34 +138,6 @@ static void pack_outbox(struct staging *staging)
     staging->packed = outbox_pack(&staging->job->active.outbox, staging->run.batch, compacted,
                                   &staging->packed_size);
     free(compacted);
-}
-
-/* Sets `is_compacted`. A compacted topic keeps only the latest record of each key, so its table
- * may, too. For any other topic, the settings must ask for a primary key. */
-static bool stage_check_new_keys(const struct job *job, const struct targets *targets,
-                                 struct err *err)
-{
-    for (size_t i = 0; targets != NULL && i < targets->count; i++) {
-        struct target *target = targets->items[i];
-
-        for (size_t t = 0; target->needs_ddl && t < target->topics.count; t++) {
-            const struct topic_info *info =
-                topic_sides_find(&job->topics.metadata, SIDE_INPUTS, target->topics.items[t]);
-
-            target->is_compacted = (t == 0 || target->is_compacted) && info != NULL &&
-                                   info->configured && info->compacted;
-        }
-        if (target->ddl.has_guessed_key && !target->is_compacted &&
-            targets->config->table.create_tables) {
-            err_set(err, ERR_DECISION, 0,
-                    "output.create.tables: with the key's fields as its primary key, %s would keep "
-                    "only the latest record of each key. If that is meant, set output.table.key = "
-                    "key. For a row for each record, set: output.table.rules = append",
-                    target->name);
-            return err_about(err, target->topics.items[0]);
-        }
-    }
-    return true;
 }
 
 /* Where the inputs go on. */
@@ -405,7 +378,8 @@ static bool staging_mend(struct staging *staging, stage_table_creator *create, s
         return retry_read_later(staging, err);
     }
     assert(staging->run.outcome == RUN_NEEDS_DDL);
-    if (!stage_check_new_keys(job, output_table_targets(job->pipeline->table), err)) {
+    if (!table_check_new_keys(&job->topics.metadata, output_table_targets(job->pipeline->table),
+                              err)) {
         return false;
     }
     if (create != NULL) {

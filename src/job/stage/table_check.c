@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/strbuf.h"
 #include "job/stage/bad_records.h"
+#include "kafka/topic_sides.h"
 #include "table/target/target.h"
 
 #include <yyjson.h>
@@ -24,10 +25,12 @@ static char *aside_explain(struct target *target, const struct batch_run *run,
     while (names.size < NAMES_BYTES_MAX && yyjson_obj_iter_has_next(&fields)) {
         strbuf_list(&names, ", ", "%.100s", change_json_name(yyjson_obj_iter_next(&fields)));
     }
-    text = strstr(aside->reason, ": missing") == NULL || change_part_is_null(&change.row)
-               ? mem_text(aside->reason)
-               : mem_print("%s; the record has %s", aside->reason,
-                           names.size > 0 ? names.at : "no fields");
+    if (strstr(aside->reason, ": missing") == NULL || change_part_is_null(&change.row)) {
+        text = mem_text(aside->reason);
+    } else {
+        text = mem_print("%s; the record has %s", aside->reason,
+                         names.size > 0 ? names.at : "no fields");
+    }
     buffer_deinit(&names);
     change_deinit(&change);
     return text;
@@ -84,4 +87,32 @@ bool table_check_run(struct ledger *ledger, struct output_table *table, struct b
         target_end_run(targets->items[i]);
     }
     return output_table_store(table, run->batch->number, run->time_ms, err);
+}
+
+/* A compacted topic keeps only the latest record of each key, so its table may, too. */
+bool table_check_new_keys(const struct topic_sides *metadata, const struct targets *targets,
+                          struct err *err)
+{
+    for (size_t i = 0; targets != NULL && i < targets->count; i++) {
+        struct target *target = targets->items[i];
+
+        for (size_t t = 0; target->needs_ddl && t < target->topics.count; t++) {
+            const struct topic_info *info =
+                metadata == NULL ? NULL
+                                 : topic_sides_find(metadata, SIDE_INPUTS, target->topics.items[t]);
+
+            target->is_compacted = (t == 0 || target->is_compacted) && info != NULL &&
+                                   info->configured && info->compacted;
+        }
+        if (target->ddl.has_guessed_key && !target->is_compacted &&
+            targets->config->table.create_tables) {
+            err_set(err, ERR_DECISION, 0,
+                    "output.create.tables: with the key's fields as its primary key, %s would keep "
+                    "only the latest record of each key. If that is meant, set output.table.key = "
+                    "key. For a row for each record, set: output.table.rules = append",
+                    target->name);
+            return err_about(err, target->topics.items[0]);
+        }
+    }
+    return true;
 }

@@ -11,4 +11,10 @@
 MUST_CHECK bool table_check_run(struct ledger *ledger, struct output_table *table,
                                 struct batch_run *run, struct err *err);
 
+/* After RUN_NEEDS_DDL: sets each target's `is_compacted`. ERR_DECISION: a new table would get a
+ * primary key that the settings don't ask for. `metadata` NULL: no topic counts as compacted. */
+struct topic_sides;
+MUST_CHECK bool table_check_new_keys(const struct topic_sides *metadata,
+                                     const struct targets *targets, struct err *err);
+
 #endif

@@ -128,7 +128,7 @@ static bool table_run_write(struct table_run *table_run, struct target *target, 
     const struct range *range = &run->batch->ranges[input->range];
     bool is_one_partition = table_run_has_one_partition(table_run, record);
 
-    if (table_run->row.op == ROW_SKIP) {
+    if (table_run->row.op == ROW_SKIP || table_run->is_dry) {
         return true;
     }
     if (target->def->dialect->is_ledger) {
@@ -174,6 +174,9 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     bool is_usual = target->def != NULL && row_match_usual(row, target->def, change);
     bool fits;
 
+    if (table_run->is_dry && topic_is_newer_than(topic, change)) {
+        return true;
+    }
     if ((!is_usual && !target_takes_form(target, settings, change, row)) ||
         (topic->map != NULL && !exclusion_check(topic->map, change, &topic->drift.source, row))) {
         return table_run_set_aside(table_run, record, row->fault, err);
@@ -299,7 +302,8 @@ bool table_run_init(struct table_run *table_run, struct output_table *table, str
     struct targets *targets = table->targets;
     bool ok = true;
 
-    *table_run = (struct table_run){.sqlite = table->sqlite, .run = run, .targets = targets};
+    *table_run = (struct table_run){
+        .sqlite = table->sqlite, .run = run, .targets = targets, .is_dry = table->is_dry};
     table_run->inputs = mem_array(definition->input_count, sizeof(*table_run->inputs));
     for (size_t i = 0; i < definition->input_count; i++) {
         table_run->inputs[i] = targets_find_topic(targets, definition->inputs[i].topic);

@@ -64,6 +64,10 @@ const size_t *output_table_batch_ends(const struct output_table *table);
 
 /* ---- output_table_dry_run.c ---- */
 
+/* From now on its runs apply all rules, but write no row. Events that the job has read before
+ * don't count as repeated, and those from before the source's last migration are left out. */
+void output_table_make_dry(struct output_table *table);
+
 /* After RUN_NEEDS_LATER_EVENTS. `run` has the later records of the
  * retried records' partitions. Tells run->later of their rows, and writes nothing. */
 MUST_CHECK bool output_table_note_later(struct output_table *table, struct batch_run *run,

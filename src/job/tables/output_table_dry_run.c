@@ -7,6 +7,18 @@
 
 #include <stdio.h>
 
+void output_table_make_dry(struct output_table *table)
+{
+    table->is_dry = true;
+}
+
+bool topic_is_newer_than(const struct topic_target *topic, const struct change *change)
+{
+    const int64_t time_ms = change->is_debezium ? change_source(change)->position.at.time_ms : 0;
+
+    return time_ms > 0 && time_ms < topic->drift.source.since.time_ms;
+}
+
 bool output_table_note_later(struct output_table *table, struct batch_run *run, struct err *err)
 {
     struct table_run table_run;

@@ -12,6 +12,7 @@ struct output_table {
     struct sqlite_tables *sqlite; /* NULL = the tables are PostgreSQL's */
     struct table_run *run;        /* between two calls: one of output_table_begin, or NULL */
     size_t *ends;                 /* for output_table_batch_ends */
+    bool is_dry;                  /* output_table_make_dry */
 };
 
 struct table_run {
@@ -27,6 +28,7 @@ struct table_run {
     size_t count;
     size_t taken;    /* of `order` */
     bool *is_paired; /* as change_order_join_keys gives it */
+    bool is_dry;     /* as the table */
     bool needs_ddl;  /* a table or a column is missing, or too narrow */
 
     /* From the first event on whose key has gained fields: its table, and its record. */
@@ -53,6 +55,9 @@ bool table_run_make_row(struct table_run *table_run, struct change *change, size
 /* Sets the record aside. Fails instead if the row has a fault of the whole table. */
 MUST_CHECK bool table_run_set_aside(struct table_run *table_run, size_t record, const char *reason,
                                     struct err *err);
+
+/* For a dry run: the event is older than the source's last migration. */
+bool topic_is_newer_than(const struct topic_target *topic, const struct change *change);
 
 /* Makes table->run, and does all that comes before the first record is taken. Also after a failure
  * the caller frees the run. */

@@ -65,7 +65,8 @@ bool output_table_load_sources(struct output_table *table, struct err *err)
             free(json);
         }
         if (!topic->is_loaded || topic->repeats.has_changed) {
-            if (!ledger_state_find(table->ledger, STATE_DELETES, topic->topic, &deletes, err)) {
+            if (!table->is_dry &&
+                !ledger_state_find(table->ledger, STATE_DELETES, topic->topic, &deletes, err)) {
                 return false;
             }
             repeats_reset(&topic->repeats, deletes);

@@ -55,28 +55,6 @@ bool near_miss_find(const struct targets *targets, struct target *target, const 
     return target->near_miss.field != NULL;
 }
 
-void near_miss_find_in_sample(const struct targets *targets, struct target *target,
-                              const struct change *change)
-{
-    const struct table_def *def = target->def;
-
-    for (int pass = 0; pass < 2; pass++) { /* the first one notes which columns have a field */
-        yyjson_obj_iter names = yyjson_obj_iter_with(change->row.json);
-
-        for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
-            const char *field = change_json_name(name);
-            struct column *column = table_def_field_column(def, field, yyjson_get_len(name), 0);
-
-            if (column != NULL) {
-                column->has_field = true;
-            } else if (pass == 1 && !field_map_excludes(def->map, field)) {
-                near_miss_find_column(targets, target, row_usual_key(def, &targets->config->table),
-                                      field);
-            }
-        }
-    }
-}
-
 /* The setting that gives the field that column; the caller frees it. */
 static char *near_miss_setting(const char *field, const char *column)
 {

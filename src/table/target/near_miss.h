@@ -15,10 +15,6 @@ bool near_miss_names(const char *a, const char *b);
 /* After row_make. True: target->near_miss has a column that isn't judged yet. */
 bool near_miss_find(const struct targets *targets, struct target *target, const struct row *row);
 
-/* The same for a record of a sample, also if no upsert would erase the column. */
-void near_miss_find_in_sample(const struct targets *targets, struct target *target,
-                              const struct change *change);
-
 /* ERR_SETTINGS: the column has values, which the job must not give up. `has_batch`: the table has
  * got rows from this job. */
 MUST_CHECK bool near_miss_judge(const struct targets *targets, struct target *target,

@@ -21,7 +21,7 @@ bool target_refuse_creation(const struct target *target, const char *why, const 
 {
     /* A command that is cut off is of no use. */
     if (strlen(command) > ERR_TEXT_MAX / 2) {
-        log_notice("to create the table %s, run: %s", target->name, command);
+        log_error("to create the table %s, run: %s", target->name, command);
         command = "the statement that the log has above";
     }
     err_set(err, ERR_SETTINGS, 0,

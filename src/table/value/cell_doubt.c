@@ -11,8 +11,10 @@
 
 #define DIGITS "0123456789"
 
-/* Ends `why` with the line of output.table.types. `type`: for the field; NULL = the word
- * `debezium`, for all fields. */
+enum { LIST_BYTES_MAX = 400 }; /* a row's fault has no room for a longer list */
+
+/* Continues `why`, which ends in "set", with the line of output.table.types. `type`: for the field;
+ * NULL = the word `debezium`, for all fields. */
 static const char *doubt_ask_for_type(const struct cell_reading *reading, const char *why,
                                       const char *type)
 {
@@ -20,9 +22,13 @@ static const char *doubt_ask_for_type(const struct cell_reading *reading, const 
     struct buffer *text = &reading->cell->room;
 
     text->size = 0;
-    strbuf_add(text, "%s: output.table.types = ", why);
-    if (list != NULL && strcmp(list, "schema") != 0) {
-        strbuf_add(text, "%s, ", list);
+    if (list == NULL || strcmp(list, "schema") == 0) {
+        strbuf_add(text, "%s: output.table.types = ", why);
+    } else if (strlen(list) <= LIST_BYTES_MAX) {
+        strbuf_add(text, "%s: output.table.types = %s, ", why, list);
+    } else {
+        strbuf_add(text, "%.*sadd to output.table.types: ", (int)(strlen(why) - strlen("set")),
+                   why);
     }
     if (type == NULL) {
         strbuf_add(text, "debezium");

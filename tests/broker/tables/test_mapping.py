@@ -67,7 +67,7 @@ def test_a_key_that_include_omits_may_get_the_name_of_an_excluded_field(new_job,
     job = new_job(CREATE, rename="id:card", exclude="card", include="a")
     job.feed(({"id": 1}, {"id": 1, "a": 2, "card": 4711}))
     job.until_end()
-    assert database.rows("SELECT to_json(t) FROM t") == [({"card": 1, "a": 2},)]
+    assert database.rows("SELECT to_jsonb(t) - '{kafka_partition,kafka_offset,kafka_timestamp}'::text[] FROM t") == [({"card": 1, "a": 2},)]
 
 
 def test_avro_has_its_types_under_the_new_names(new_job, database, tmp_path):
@@ -112,22 +112,24 @@ def test_check_holds_the_newest_records_against_a_table_that_is_there(new_job, d
     job = new_job({})
     job.feed(("1", {"firstName": "Bea", "Card": 1}))
     assert "output.table.names = snake" in check(77)
-    assert "firstName" in check(0, "upsert=merge")
-    assert "firstName" not in check(0, "names=snake")
+    assert "output.table.rename = t.firstName:first_name output.table.exclude = t.Card #" in check(77, "upsert=merge")
+    assert "firstName" not in check(0, "names=snake", "exclude=Card")
     assert "has the field Card" in check(77, "names=snake", "exclude=card")
 
 
 def test_check_and_try_ask_the_mapping_and_a_misspelt_entry_creates_nothing(new_job, database):
-    statement = 'CREATE TABLE IF NOT EXISTS "t" ("b" bigint, "a" bigint, PRIMARY KEY ("b"))'
+    statement = 'CREATE TABLE IF NOT EXISTS "t" ("b" bigint, "a" bigint, ' \
+                '"kafka_partition" integer, "kafka_offset" bigint, "kafka_timestamp" bigint, PRIMARY KEY ("b"))'
     value = {"A": 1, "B": 2, "Card": 3}
     job = new_job(CREATE, names="lower", exclude="Card", key="value", key_fields="B")
     job.feed((None, value))
     assert job.service.run("--check=brokers") == 0 and statement in job.service.log(), job.service.log()
     tried = subprocess.run([program(), "--try", job.service.file], capture_output=True, text=True, timeout=60,
                            input=json.dumps({"payload": json.dumps(value)}) + "\n")
-    assert json.loads(tried.stdout)["is"] == {"a": "1", "b": "2"}, tried
-    assert job.service.run("--check=brokers", "-X", "output.table.exclude=card") != 0 and "field Card" in job.service.log()
-    assert job.service.run("--until-end", "-X", "output.table.exclude=card") == 77
+    assert json.loads(tried.stdout)["is"] == {"a": "1", "b": "2", "kafka_partition": "0", "kafka_offset": "0", "kafka_timestamp": "0"}, tried
+    job.service.settings["output.table.exclude"] = "card"
+    assert job.service.run("--check=brokers") != 0 and "field Card" in job.service.log()
+    assert job.service.run("--until-end") == 77
     assert "has the field Card" in job.service.log()
     assert database.rows("SELECT to_regclass('t')") == [(None,)]
 

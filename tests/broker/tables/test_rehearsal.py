@@ -255,5 +255,5 @@ def test_the_last_line_tells_of_a_table_that_was_not_checked(taker, database, to
 def test_both_checks_tell_of_records_in_another_format(taker):
     job = taker("CREATE TABLE t AS SELECT 1 AS id", [(None, "\0\0\0\0\1\2")])
     assert "! a bad record: value: begins with a schema registry's id" in rehearse(job, 77)
-    assert "? the job can't read 1 of the 1 newest" in rehearse(job, 0, check="brokers")
-    assert "! the job can't read" in rehearse(job, 77, "input.start.takeover=true", check="brokers")
+    assert "? 1 of the 1 newest records would be bad" in rehearse(job, 0, check="brokers")
+    assert "! 1 of the 1 newest records would be bad" in rehearse(job, 77, "input.start.takeover=true", check="brokers")
