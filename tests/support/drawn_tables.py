@@ -7,11 +7,12 @@ recognise the refusal, and which of the message's lines is meant. The model pars
 import dataclasses
 import decimal
 
-from drawn_values import (BYTES, CENTS, DAY_FIRST, DOCUMENT, INTEGER, MONTH_FIRST, SPELLINGS, TEXT, Spelling,
-                          draw_meaning, to_json)
+from drawn_values import (BYTES, CENTS, DAY_FIRST, DOCUMENT, INTEGER, MONTH_FIRST, NO_ZONE, SPELLINGS, TEXT,
+                          Spelling, draw_meaning, to_json)
 
 WAVE = 8    # records; the job runs to the end after each of two waves
 SECRET = "4417secret0093"
+BYTE_ORDER_MARK = "\ufeff"
 NOTHING = object()      # the record omits the field
 
 
@@ -107,6 +108,15 @@ class DrawnJob:
         if draw.random() < 0.4 or not (self.is_users or self.is_event):
             self.settings["output.table.key"] = "key"
         self.types = ["debezium"] if self.shape == "bare event" else []
+        if draw.random() < 0.2:
+            self.settings["output.table.deletes"] = "ignore"
+        # A retried record that a later one has merged with stays set aside.
+        if draw.random() < 0.3 and (not self.traps or self.settings["on.bad.record"] == "stop"):
+            self.settings["output.table.upsert"] = "merge"
+        if draw.random() < 0.5:
+            self.add("lastName", TEXT, column="last_name")
+            by_rule = draw.random() < 0.5 and not {"no_column", "near_name"} & {*self.traps}
+            self.settings |= {"output.table.names": "snake"} if by_rule else {"output.table.rename": "lastName:last_name"}
 
     def add_lists(self):
         def entry(name):
@@ -115,6 +125,9 @@ class DrawnJob:
         self.types += [f"{entry(each.name)}:{each.spelling.type}" for each in self.fields if each.is_typed]
         paths = [f"$.{each.name}.pin" for each in self.fields if each.spelling is DOCUMENT and self.hides_pin]
         lists = {"output.table.types": self.types, "output.table.exclude": [*map(entry, self.excluded), *paths]}
+        if not paths and not {"no_column", "renamed_secret", "lost_exclusion"} & {*self.traps} and self.draw.random() < 0.3:
+            del lists["output.table.exclude"]
+            lists["output.table.include"] = ["id", "shop", "n", *(entry(each.name) for each in self.fields if each.is_kept)]
         self.settings |= {name: ", ".join(entries) for name, entries in lists.items() if entries}
 
     def doubt(self, *arguments, **how):
@@ -133,6 +146,15 @@ class DrawnJob:
         spelling = self.add("born", self.draw.choice([DAY_FIRST, MONTH_FIRST])).spelling
         self.doubt(1, "born: the day or the month", "options=", 0,
                    instead=("DMY$", "DMY" if spelling is DAY_FIRST else "MDY"), is_of_value=True)
+
+    def trap_no_zone(self):
+        self.add("seen", NO_ZONE)
+        self.statements.append("""ALTER DATABASE :"DBNAME" SET TimeZone = 'Asia/Tokyo';""")
+        self.doubt(1, "seen: a time without a zone", "options=", 0, is_of_value=True)
+
+    def trap_no_base64(self):
+        self.add("letter", Spelling("bytes", "bytea", write=bytes.decode), fixed=dict.fromkeys(range(2 * WAVE), b"Dear Ada,"))
+        self.doubt(1, "letter: the column is for bytes", "output.table.types", 0, is_of_value=True)
 
     def trap_no_schema(self):
         self.add("price", CENTS)
@@ -287,7 +309,7 @@ class DrawnJob:
                                 "ts_ms": 1 + record.offset, "lsn": 1 + record.offset}}
         if self.has_schema:
             key, value = {"schema": self.struct(key), "payload": key}, value and {"schema": schema, "payload": value}
-        text = value and to_json(value)
+        text = value and self.draw.choice([*[""] * 7, BYTE_ORDER_MARK]) + to_json(value)
         if record.is_bad and (record.offset % 2 or not self.refuses_types()):
             text = text[:-1]
         return str(record.key[0]) if self.has_text_key else to_json(key), text
@@ -335,19 +357,24 @@ class DrawnJob:
         is_number = isinstance(field.spelling.write(self.records[field.records[0]].meanings[field.name]), decimal.Decimal)
         return "decimal" if is_number else "as it is"
 
-    def row_of(self, record):
+    def row_of(self, record, old):
+        """`old`: the row that it replaces, or None."""
         row = {**dict(zip(self.key_fields, record.key, strict=True)), "n": record.offset}
         if self.found_by == "value":
             row["id"] = self.other_ids.get(record.offset, row["id"])
         if self.found_by == "none" and not self.value_has_id:
             del row["id"]
         for field in self.fields:
+            column = field.column or field.name
+            if old and field.name not in record.meanings and "output.table.upsert" in self.settings:
+                row |= {column: old[column]} if column in old else {}
+                continue
             meaning = record.meanings.get(field.name, field.default)
             if meaning is None or not field.is_kept:
                 continue
             if field.spelling is DOCUMENT and self.hides_pin:
                 meaning = {"city": meaning["city"]}
-            row[field.column or field.name] = meaning if self.knows_type(field) else field.spelling.write(meaning)
+            row[column] = meaning if self.knows_type(field) else field.spelling.write(meaning)
         return row
 
     def rows_after(self, count, left_out=(), is_second_wave=False):
@@ -367,11 +394,11 @@ class DrawnJob:
         if record.is_bad or record.offset in left_out:
             return
         if record.meanings is None:
-            rows.pop(record.key, None)
+            if "output.table.deletes" not in self.settings:
+                rows.pop(record.key, None)
             return
-        row = self.row_of(record)
-        key = {"key": record.key, "value": row.get("id"), "none": record.offset}[self.found_by]
-        rows[key] = row | ({"own": rows.get(key, {}).get("own", "new")} if self.is_users else {})
+        key = {"key": record.key, "value": self.other_ids.get(record.offset, record.key[0]), "none": record.offset}[self.found_by]
+        rows[key] = self.row_of(record, rows.get(key)) | ({"own": rows.get(key, {}).get("own", "new")} if self.is_users else {})
 
 
 def own_postgres(job, *shapes):
@@ -382,6 +409,8 @@ def own_postgres(job, *shapes):
 TRAPS = {
     "unit": lambda job: own_postgres(job, "plain"),
     "day_or_month": lambda job: own_postgres(job, "plain"),
+    "no_zone": lambda job: own_postgres(job, "plain"),
+    "no_base64": lambda job: own_postgres(job, "plain"),
     "no_schema": lambda job: job.shape == "bare event",
     "guess": lambda job: job.is_postgres and not job.is_users and job.shape == "plain",
     "bytes_as_text": lambda job: job.is_users and job.has_schema,

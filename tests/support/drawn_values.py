@@ -74,6 +74,7 @@ CENTS = Spelling("decimal", "numeric(14,2)", write=unscaled, is_plain=False,
 BYTES = Spelling("bytes", "bytea", "bytes", base64_of, connect("bytes"))
 DAY_FIRST = Spelling("date", "date", write=lambda date: f"{date:%d.%m.%Y}")
 MONTH_FIRST = Spelling("date", "date", write=lambda date: f"{date.month}/{date.day}/{date.year}")
+NO_ZONE = Spelling("instant", "timestamptz", write=lambda at: at.replace(tzinfo=None).isoformat())
 SPELLINGS = [
     INTEGER, TEXT, DOCUMENT, CENTS, BYTES,
     Spelling("digits", "text", "string", schema=connect("string")),

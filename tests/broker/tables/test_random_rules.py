@@ -97,7 +97,7 @@ class Play:
         self.doubts.remove(doubt)
         self.rules_met.add(doubt.rule)
         if line.startswith("options="):
-            self.service.settings["output.database"] += f"?{line}"
+            self.service.settings["output.database"] += ("&" if "?" in self.service.settings["output.database"] else "?") + line
         elif line.startswith("output."):
             self.service.settings.update([line.split(" = ", 1)])
         elif line.startswith("sqlite3"):
