@@ -244,7 +244,8 @@ static bool table_run_may_alter(const struct table_run *table_run, const struct 
 
 /* A record that doesn't fit must not affect the order of the others. In change_order it would, if
  * its timestamp is later than that of the next record in its partition. So such records are tried
- * first, and set aside before the sorting. */
+ * first, and set aside before the sorting. A fault of the table waits for the record's turn:
+ * earlier records or a new column may end it. */
 static bool table_run_prefilter(struct table_run *table_run, struct err *err)
 {
     const struct batch_run *run = table_run->run;
@@ -263,7 +264,8 @@ static bool table_run_prefilter(struct table_run *table_run, struct err *err)
             table_run_target(table_run, i)->def != NULL) {
             table_run_read(table_run, &change, i);
             if (!table_run_may_alter(table_run, &change) &&
-                !table_run_make_row(table_run, &change, i, false)) {
+                !table_run_make_row(table_run, &change, i, false) &&
+                !table_run->row.is_table_fault) {
                 ok = table_run_set_aside(table_run, i, table_run->row.fault, err);
             }
             change_deinit(&change);

@@ -113,7 +113,8 @@ static bool text_depends_on_today(const char *text)
     return false;
 }
 
-/* A column without a zone gets UTC (coerce.h). But stored keys have the text's own clock. */
+/* A column without a zone gets UTC (coerce.h). But stored keys have the text's own clock, also
+ * those of a unique index. */
 static const char *doubt_offset(const struct cell_reading *reading, struct bytes text)
 {
     const struct field_type *type = reading->field.type;
@@ -126,7 +127,8 @@ static const char *doubt_offset(const struct cell_reading *reading, struct bytes
         return "the column has no time zone, and the value's offset isn't in ISO 8601. Make the "
                "column a timestamptz";
     }
-    if (!reading->in_key || reading->is_given) {
+    if (reading->is_given ||
+        !(reading->in_key || table_def_is_in_key(reading->rules->def, reading->column))) {
         return NULL;
     }
     return doubt_ask_for_type(reading,

@@ -203,3 +203,22 @@ def test_events_find_their_rows_and_large_values(new_case, database):
                   for reason, in case.rows("SELECT reason FROM set_aside_records")) == ["by_index", "moved", "new", "old", "unmoved"]
     assert database.rows(f'SELECT id, cardinality(old || new || moved || small) FROM "{case.name}-lists" ORDER BY id') == [
         (1, 301), (2, 300), (4, 300), (5, None)]
+
+
+def test_a_record_that_is_out_of_order_gets_its_new_column(new_case, database):
+    database.run("CREATE TABLE t (id int PRIMARY KEY)")
+    case = new_case({"in": 2}, **{"output.database": database.address, "output.table": "t", "output.create.columns": "true"})
+    send(case, "in", [(1, {"__deleted": True}, {"timestamp": NOW_MS + 1}), (2, {}), (3, {}, {"partition": 1})])
+    case.until_end()
+    assert database.rows("TABLE t ORDER BY id") == [(1, True), (2, None), (3, None)]
+
+
+def test_a_time_in_a_unique_index_does_not_lose_its_offset(new_case, database):
+    database.run("CREATE TABLE t (id int PRIMARY KEY, at timestamp UNIQUE)")
+    case = new_case({"in": 1}, **{"output.database": database.address, "output.table": "t"})
+    send(case, "in", [(1, {"at": "2026-12-24T08:00-04:00"})])
+    case.until_end(77)
+    assert f"output.table.types = {case.name}-in.at:local-timestamp-millis" in case.service.log()
+    case.service.settings["output.table.types"] = "at:timestamp"
+    case.until_end()
+    assert database.rows("TABLE t") == [(1, "2026-12-24T12:00:00")]
