@@ -360,10 +360,7 @@ static bool run_batch(struct trial *trial, struct err *err)
         const struct outbox_record *record = &trial->outbox.items[i];
 
         *(record->reason == NULL ? &trial->sent : &trial->set_aside) += 1;
-        if (!record_json_write(trial->json, trial->outbox.topics[record->topic], record, trial->out,
-                               err)) {
-            return false;
-        }
+        record_json_write(trial->outbox.topics[record->topic], record, trial->out);
     }
     print_database_rows(trial);
     trial->read += (int64_t)trial->records.count;

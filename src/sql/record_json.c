@@ -5,13 +5,15 @@
  * each further question to SQLite would cost several copies more. */
 #include "sql/record_json.h"
 
-#include "table/change/change.h"
 #include "base/buffer.h"
 #include "base/mem.h"
+#include "base/strbuf.h"
 #include "formats/json_reader.h"
+#include "formats/json_writer.h"
 #include "ledger/ledger_internal.h"
 #include "protocol/packed_headers.h"
 #include "protocol/provenance.h"
+#include "table/change/change.h"
 
 #include <yyjson.h>
 #include <assert.h>
@@ -20,12 +22,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { READ, WRITE_TEXT, STATEMENTS };
-
-static const char *const SQL[STATEMENTS] = {
-    [READ] = "SELECT iif(json_valid(?1), json(?1), '')", /* json() may take JSON5 */
-    [WRITE_TEXT] = "SELECT json_quote(?1)",
-};
+/* json() alone may take JSON5. */
+static const char READ_SQL[] = "SELECT iif(json_valid(?1), json(?1), '')";
 
 enum field { TOPIC, PARTITION, OFFSET, TIME, KEY, VALUE, HEADERS, SCHEMA, FIELDS };
 
@@ -48,8 +46,7 @@ static const char *const FIELD_NAMES[] = {
 };
 
 struct record_json {
-    struct ledger *ledger;
-    sqlite3_stmt *statements[STATEMENTS];
+    sqlite3_stmt *read;
     struct arena bytes; /* of the line that was read last */
 };
 
@@ -57,12 +54,9 @@ bool record_json_open(struct ledger *ledger, struct record_json **json_out, stru
 {
     struct record_json *json = mem_zero(sizeof(*json));
 
-    json->ledger = ledger;
-    for (size_t i = 0; i < STATEMENTS; i++) {
-        if (sqlite3_prepare_v2(ledger->db, SQL[i], -1, &json->statements[i], NULL) != SQLITE_OK) {
-            record_json_close(json);
-            return ledger_error(ledger, err, "cannot use SQLite's JSON functions");
-        }
+    if (sqlite3_prepare_v2(ledger->db, READ_SQL, -1, &json->read, NULL) != SQLITE_OK) {
+        record_json_close(json);
+        return ledger_error(ledger, err, "cannot use SQLite's JSON functions");
     }
     *json_out = json;
     return true;
@@ -73,31 +67,9 @@ void record_json_close(struct record_json *json)
     if (json == NULL) {
         return;
     }
-    for (size_t i = 0; i < STATEMENTS; i++) {
-        sqlite3_finalize(json->statements[i]);
-    }
+    sqlite3_finalize(json->read);
     arena_free(&json->bytes);
     free(json);
-}
-
-/* The statement with its one parameter, before its first row. The text is borrowed. */
-static sqlite3_stmt *json_ask(struct record_json *json, unsigned which, struct bytes text)
-{
-    sqlite3_stmt *statement = json->statements[which];
-
-    sqlite3_reset(statement);
-    sqlite3_bind_text64(statement, 1, text.at, (sqlite3_uint64)text.size, SQLITE_STATIC,
-                        SQLITE_UTF8);
-    return statement;
-}
-
-/* Else SQLite keeps their texts in the memory that the user's SQL may have. */
-static void let_go(struct record_json *json)
-{
-    for (size_t i = 0; i < STATEMENTS; i++) {
-        sqlite3_reset(json->statements[i]);
-        sqlite3_clear_bindings(json->statements[i]);
-    }
 }
 
 /* ---- reading ---- */
@@ -287,11 +259,13 @@ bool record_json_read(struct record_json *json, const char *line, struct record_
                       struct err *err)
 {
     struct bytes text = trimmed(line);
-    sqlite3_stmt *row = json_ask(json, READ, text);
+    sqlite3_stmt *row = json->read;
     struct record_line record = {.headers.size = -1};
-    int code = sqlite3_step(row);
+    int code;
     bool ok;
 
+    sqlite3_bind_text64(row, 1, text.at, (sqlite3_uint64)text.size, SQLITE_STATIC, SQLITE_UTF8);
+    code = sqlite3_step(row);
     arena_free(&json->bytes);
     if (code == SQLITE_ROW && ledger_text(row, 0)[0] == '{') {
         ok = read_object(json, ledger_text(row, 0), text, &record, err);
@@ -300,7 +274,9 @@ bool record_json_read(struct record_json *json, const char *line, struct record_
     } else {
         ok = err_set(err, ERR_FAILED, code, "can't be read: %s", sqlite3_errstr(code));
     }
-    let_go(json);
+    /* Else SQLite keeps the texts in the memory that the user's SQL may have. */
+    sqlite3_reset(row);
+    sqlite3_clear_bindings(row);
     if (ok) {
         *line_out = record;
     }
@@ -309,22 +285,12 @@ bool record_json_read(struct record_json *json, const char *line, struct record_
 
 /* ---- writing ---- */
 
-static bool write_text(struct record_json *json, const char *before, struct bytes text, FILE *out,
-                       struct err *err)
+static void write_text(struct buffer *line, const char *before, struct bytes text)
 {
-    sqlite3_stmt *row;
-
-    fputs(before, out);
-    if (text.size < 0) {
-        fputs("null", out);
-        return true;
+    strbuf_add(line, text.size < 0 ? "%snull" : "%s", before);
+    if (text.size >= 0) {
+        (void)json_put_exact_string(line, text.at, (size_t)text.size);
     }
-    row = json_ask(json, WRITE_TEXT, text);
-    if (sqlite3_step(row) != SQLITE_ROW) {
-        return ledger_error(json->ledger, err, "cannot write JSON");
-    }
-    fputs(ledger_text(row, 0), out);
-    return true;
 }
 
 static struct bytes text_bytes(const char *text)
@@ -339,48 +305,43 @@ static bool header_is(struct bytes name, const char *header)
 
 /* Our own header differs from run to run: it isn't shown, and another job's isn't passed on. The
  * last one of an error record only says which input record it is. */
-static bool write_headers(struct record_json *json, const struct outbox_record *record, FILE *out,
-                          struct err *err)
+static void write_headers(struct buffer *line, const struct outbox_record *record)
 {
     struct bytes rest = record->headers;
     struct bytes name;
     struct bytes value;
     const char *before = ",\"headers\":[";
-    bool ok = true;
 
-    while (ok && packed_headers_take(&rest, &name, &value)) {
+    while (packed_headers_take(&rest, &name, &value)) {
         if (!header_is(name, PROVENANCE_HEADER) &&
             !(record->reason != NULL && rest.size == 0 && header_is(name, INPUT_HEADER))) {
-            ok = write_text(json, before, name, out, err) && write_text(json, ",", value, out, err);
+            write_text(line, before, name);
+            write_text(line, ",", value);
             before = ",";
         }
     }
-    if (ok && record->reason != NULL) {
-        ok = write_text(json, before, text_bytes(REASON_HEADER), out, err) &&
-             write_text(json, ",", text_bytes(record->reason), out, err);
+    if (record->reason != NULL) {
+        write_text(line, before, text_bytes(REASON_HEADER));
+        write_text(line, ",", text_bytes(record->reason));
         before = ",";
     }
     if (strcmp(before, ",") == 0) {
-        fputs("]", out);
+        strbuf_add(line, "]");
     }
-    return ok;
 }
 
-bool record_json_write(struct record_json *json, const char *topic,
-                       const struct outbox_record *record, FILE *out, struct err *err)
+void record_json_write(const char *topic, const struct outbox_record *record, FILE *out)
 {
-    bool ok = write_text(json, "{\"topic\":", text_bytes(topic), out, err);
+    struct buffer line = {0};
 
+    write_text(&line, "{\"topic\":", text_bytes(topic));
     if (record->partition != OUTBOX_BY_KEY && record->reason == NULL) {
-        fprintf(out, ",\"partition\":%" PRId32, record->partition);
+        strbuf_add(&line, ",\"partition\":%" PRId32, record->partition);
     }
-    fprintf(out, ",\"ts\":%" PRId64, record->timestamp_ms);
-    ok = ok && write_headers(json, record, out, err) &&
-         write_text(json, ",\"key\":", record->key, out, err) &&
-         write_text(json, ",\"payload\":", record->value, out, err);
-    if (ok) {
-        fputs("}\n", out);
-    }
-    let_go(json);
-    return ok;
+    strbuf_add(&line, ",\"ts\":%" PRId64, record->timestamp_ms);
+    write_headers(&line, record);
+    write_text(&line, ",\"key\":", record->key);
+    write_text(&line, ",\"payload\":", record->value);
+    fprintf(out, "%.*s}\n", (int)line.size, line.at);
+    buffer_deinit(&line);
 }

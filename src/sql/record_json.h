@@ -34,7 +34,6 @@ MUST_CHECK bool record_json_read(struct record_json *json, const char *line,
                                  struct record_line *line_out, struct err *err);
 
 /* Prints an output record as a line. The partition is left out if it is still to be chosen. */
-MUST_CHECK bool record_json_write(struct record_json *json, const char *topic,
-                                  const struct outbox_record *record, FILE *out, struct err *err);
+void record_json_write(const char *topic, const struct outbox_record *record, FILE *out);
 
 #endif

@@ -92,13 +92,12 @@ static void a_line_by_hand_may_leave_out_most(void **state)
 
 static char *written(const struct outbox_record *record)
 {
-    struct err err = {0};
     char *text = NULL;
     size_t size = 0;
     FILE *out = open_memstream(&text, &size);
 
     assert_non_null(out);
-    must(record_json_write(json, "out", record, out, &err));
+    record_json_write("out", record, out);
     fclose(out);
     return text;
 }
