@@ -122,19 +122,15 @@ static bool ask_topics(struct check *check, struct err *err)
 static void need(struct check *check, enum side side, const char *what, const char *operation,
                  const char *kind, const char *name)
 {
-    char *command = config_tools_grant(check->config, side, operation, kind, name);
-
-    check_fault(check, "the job's user may not %s: %s", what, command);
-    free(command);
+    check_fault(check, "the job's user may not %s: %s", what,
+                config_tools_grant(check->config, side, operation, kind, name).text);
 }
 
 /* For the default topic of SQL. */
 static void warn_of_acl(struct check *check, const char *operation, const char *topic)
 {
-    char *command = config_tools_grant(check->config, SIDE_OUTPUTS, operation, "topic", topic);
-
-    check_warn(check, "rows that name no other topic need an ACL: %s", command);
-    free(command);
+    check_warn(check, "rows that name no other topic need an ACL: %s",
+               config_tools_grant(check->config, SIDE_OUTPUTS, operation, "topic", topic).text);
 }
 
 static void check_rights(struct check *check, enum side side, const struct topic_info *info)
@@ -327,7 +323,6 @@ static void check_default_topic(struct check *check)
     const char *topic = check->default_topic;
     const struct topic_info *to = topic_sides_find(&check->metadata, SIDE_OUTPUTS, topic);
     int32_t partitions = 1;
-    char *command;
 
     if (to->partitions > 0) {
         check_say(check, "output", topic, "%" PRId32 " partitions, %" PRId32 " replicas",
@@ -350,11 +345,9 @@ static void check_default_topic(struct check *check)
         }
         return;
     }
-    command = config_tools_partitions(check->config, SIDE_OUTPUTS, topic, 0, partitions);
     check_say(check, "output", topic, "isn't there");
     check_warn(check, "rows that name no other topic need it: %s, or output.create.topics=true",
-               command);
-    free(command);
+               config_tools_partitions(check->config, SIDE_OUTPUTS, topic, 0, partitions).text);
 }
 
 /* ---- transactions ---- */
@@ -528,7 +521,7 @@ bool check_open(struct check *check, struct config *config, bool sends_rows, FIL
 {
     *check = (struct check){.config = config, .out = out, .patience = {.timeout_ms = PATIENCE_MS}};
     for (enum side side = 0; side < SIDES; side++) {
-        check->reach[side] = config_tools_reach(config, side);
+        check->reach[side] = mem_text(config_tools_reach(config, side).text);
     }
     if (!client_new_admins(config, check->admin, err) || !find_ledger(check, err) ||
         !check_open_ledgers(check, err) || !find_topics(check, config, err)) {

@@ -8,6 +8,8 @@
 #include <ctype.h>
 #include <fnmatch.h>
 #include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -77,78 +79,71 @@ void config_tools_note(struct config *config, const char *name, const char *writ
     free(word);
 }
 
-char *config_tools_reach(const struct config *config, enum side side)
+__attribute__((format(printf, 1, 2))) static struct tool_advice advice_print(const char *format,
+                                                                             ...)
+{
+    struct tool_advice advice;
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(advice.text, sizeof(advice.text), format, args);
+    va_end(args);
+    return advice;
+}
+
+struct tool_advice config_tools_reach(const struct config *config, enum side side)
 {
     const char *servers = config_client_connection(config, side, "metadata.broker.list");
     const char *protocol = config_client_connection(config, side, "security.protocol");
     bool login = protocol != NULL && strcasecmp(protocol, "plaintext") != 0;
-    char *first = mem_print("%.*s", (int)strcspn(servers, ","), servers);
-    char *server = text_shell_word(first);
-    char *reach =
-        mem_print("--bootstrap-server %s%s", server, login ? " --command-config FILE" : "");
+    char *server = text_shell_word(advice_print("%.*s", (int)strcspn(servers, ","), servers).text);
+    const struct tool_advice reach =
+        advice_print("--bootstrap-server %s%s", server, login ? " --command-config FILE" : "");
 
-    free(first);
     free(server);
     return reach;
 }
 
-char *config_tools_grant(const struct config *config, enum side side, const char *operation,
-                         const char *kind, const char *name)
+struct tool_advice config_tools_grant(const struct config *config, enum side side,
+                                      const char *operation, const char *kind, const char *name)
 {
     const char *user = config_client_connection(config, side, "sasl.username");
     bool is_prefix = config->group_share && strcmp(kind, "transactional-id") == 0;
-    char *reach = config_tools_reach(config, side);
-    char *principal = mem_print("User:%s", user == NULL ? "NAME" : user);
-    char *whom = text_shell_word(principal);
+    char *whom = text_shell_word(advice_print("User:%s", user == NULL ? "NAME" : user).text);
     char *what = text_shell_word(name);
-    char *command = mem_print(
-        "kafka-acls.sh %s --add --allow-principal %s --operation %s --%s %s%s", reach, whom,
-        operation, kind, what, is_prefix ? " --resource-pattern-type prefixed" : "");
+    const struct tool_advice command =
+        advice_print("kafka-acls.sh %s --add --allow-principal %s --operation %s --%s %s%s",
+                     config_tools_reach(config, side).text, whom, operation, kind, what,
+                     is_prefix ? " --resource-pattern-type prefixed" : "");
 
     free(what);
     free(whom);
-    free(principal);
-    free(reach);
     return command;
 }
 
-char *config_tools_partitions(const struct config *config, enum side side, const char *topic,
-                              int32_t there, int32_t needed)
+struct tool_advice config_tools_partitions(const struct config *config, enum side side,
+                                           const char *topic, int32_t there, int32_t needed)
 {
-    char *reach = config_tools_reach(config, side);
-    const char *how = there == 0 ? "create" : "alter";
-    char *command = needed == 0
-                        ? mem_print("kafka-topics.sh %s --%s --topic %s", reach, how, topic)
-                        : mem_print("kafka-topics.sh %s --%s --topic %s --partitions %" PRId32,
-                                    reach, how, topic, needed);
+    const struct tool_advice command =
+        advice_print("kafka-topics.sh %s --%s --topic %s", config_tools_reach(config, side).text,
+                     there == 0 ? "create" : "alter", topic);
 
-    free(reach);
-    return command;
+    return needed == 0 ? command : advice_print("%s --partitions %" PRId32, command.text, needed);
 }
 
-char *config_tools_abort(const struct config *config, enum side side, const char *topic,
-                         int32_t partition, int64_t offset)
+struct tool_advice config_tools_abort(const struct config *config, enum side side,
+                                      const char *topic, int32_t partition, int64_t offset)
 {
-    char *reach = config_tools_reach(config, side);
-    char *command = mem_print("kafka-transactions.sh %s abort --topic %s --partition %" PRId32
-                              " --start-offset %" PRId64,
-                              reach, topic, partition, offset);
-
-    free(reach);
-    return command;
+    return advice_print("kafka-transactions.sh %s abort --topic %s --partition %" PRId32
+                        " --start-offset %" PRId64,
+                        config_tools_reach(config, side).text, topic, partition, offset);
 }
 
-char *config_tools_transaction(const struct config *config, enum side side, const char *topic,
-                               int32_t partition, int64_t offset)
+struct tool_advice config_tools_transaction(const struct config *config, enum side side,
+                                            const char *topic, int32_t partition, int64_t offset)
 {
-    char *reach = config_tools_reach(config, side);
-    char *command = config_tools_abort(config, side, topic, partition, offset);
-    char *advice = mem_print(
-        "whose it is: kafka-transactions.sh %s describe-producers --topic %s --partition %" PRId32
-        "; to end it, if its producer is gone: %s",
-        reach, topic, partition, command);
-
-    free(command);
-    free(reach);
-    return advice;
+    return advice_print("whose it is: kafka-transactions.sh %s describe-producers --topic %s "
+                        "--partition %" PRId32 "; to end it, if its producer is gone: %s",
+                        config_tools_reach(config, side).text, topic, partition,
+                        config_tools_abort(config, side, topic, partition, offset).text);
 }

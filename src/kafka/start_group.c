@@ -26,11 +26,8 @@ static bool start_group_ask(rd_kafka_t *admin, const struct config *config,
         return true;
     }
     if (err->cause == RD_KAFKA_RESP_ERR_GROUP_AUTHORIZATION_FAILED) {
-        char *command = config_tools_grant(config, SIDE_INPUTS, "Describe", "group", group);
-
         err_set(err, ERR_DECISION, 0, "input.start: the job's user may not describe group '%s': %s",
-                group, command);
-        free(command);
+                group, config_tools_grant(config, SIDE_INPUTS, "Describe", "group", group).text);
     }
     return false;
 }
@@ -42,7 +39,6 @@ static bool start_group_check_stopped(rd_kafka_t *admin, const struct config *co
     enum group_use use;
     bool has_offset = false;
     bool is_in_use;
-    char *reach;
 
     for (size_t i = 0; i < count; i++) {
         has_offset |= items[i].offset >= 0;
@@ -54,22 +50,20 @@ static bool start_group_check_stopped(rd_kafka_t *admin, const struct config *co
     if (has_offset && !is_in_use) {
         return true;
     }
-    reach = config_tools_reach(config, SIDE_INPUTS);
     if (is_in_use) {
         err_set(err, ERR_DECISION, 0,
                 "input.start: group '%s' has members, so its offsets may still move. Stop them, "
                 "then start again. A connector must be stopped or deleted, not paused. To see "
                 "them: kafka-consumer-groups.sh %s --describe --members --all-groups",
-                config->start_group, reach);
+                config->start_group, config_tools_reach(config, SIDE_INPUTS).text);
     } else {
         err_set(err, ERR_DECISION, 0,
                 "input.start: group '%s' has no offset of the job's inputs. Check its name, and "
                 "input.topics. Kafka forgets the offsets of a group that has had no member for "
                 "offsets.retention.minutes: then choose another input.start. To see the groups: "
                 "kafka-consumer-groups.sh %s --describe --all-groups",
-                config->start_group, reach);
+                config->start_group, config_tools_reach(config, SIDE_INPUTS).text);
     }
-    free(reach);
     return false;
 }
 

@@ -202,17 +202,20 @@ static void commands_for_kafka_s_tools_are_whole(void **state)
     struct config *config = config_case_good("");
 
     (void)state;
-    same(config_tools_partitions(config, SIDE_OUTPUTS, "out", 0, 3),
-         "kafka-topics.sh --bootstrap-server localhost:9092 --create --topic out --partitions 3");
-    same(config_tools_partitions(config, SIDE_OUTPUTS, "out", 2, 3),
-         "kafka-topics.sh --bootstrap-server localhost:9092 --alter --topic out --partitions 3");
-    same(config_tools_partitions(config, SIDE_OUTPUTS, "in", 0, 0),
-         "kafka-topics.sh --bootstrap-server localhost:9092 --create --topic in");
+    assert_string_equal(
+        config_tools_partitions(config, SIDE_OUTPUTS, "out", 0, 3).text,
+        "kafka-topics.sh --bootstrap-server localhost:9092 --create --topic out --partitions 3");
+    assert_string_equal(
+        config_tools_partitions(config, SIDE_OUTPUTS, "out", 2, 3).text,
+        "kafka-topics.sh --bootstrap-server localhost:9092 --alter --topic out --partitions 3");
+    assert_string_equal(config_tools_partitions(config, SIDE_OUTPUTS, "in", 0, 0).text,
+                        "kafka-topics.sh --bootstrap-server localhost:9092 --create --topic in");
     config_free(config);
     config = config_case_good("security.protocol = SASL_SSL\nsasl.username = me\n");
-    same(config_tools_grant(config, SIDE_OUTPUTS, "Read", "topic", "out"),
-         "kafka-acls.sh --bootstrap-server localhost:9092 --command-config FILE --add "
-         "--allow-principal User:me --operation Read --topic out");
+    assert_string_equal(
+        config_tools_grant(config, SIDE_OUTPUTS, "Read", "topic", "out").text,
+        "kafka-acls.sh --bootstrap-server localhost:9092 --command-config FILE --add "
+        "--allow-principal User:me --operation Read --topic out");
     config_free(config);
 }
 
@@ -222,10 +225,11 @@ static void names_in_commands_are_quoted_where_a_shell_needs_it(void **state)
                                              "group.share = true\ndelivery.mode = transactional\n");
 
     (void)state;
-    same(config_tools_grant(config, SIDE_OUTPUTS, "Write", "transactional-id", "Bob's jobs"),
-         "kafka-acls.sh --bootstrap-server localhost:9092 --add --allow-principal "
-         "'User:$ConnectionString' --operation Write --transactional-id 'Bob'\\''s jobs' "
-         "--resource-pattern-type prefixed");
+    assert_string_equal(
+        config_tools_grant(config, SIDE_OUTPUTS, "Write", "transactional-id", "Bob's jobs").text,
+        "kafka-acls.sh --bootstrap-server localhost:9092 --add --allow-principal "
+        "'User:$ConnectionString' --operation Write --transactional-id 'Bob'\\''s jobs' "
+        "--resource-pattern-type prefixed");
     config_free(config);
     same(text_shell_word("/srv/Aufträge/a_b-1.db"), "/srv/Aufträge/a_b-1.db");
     same(text_shell_word("[::1]:9092"), "'[::1]:9092'");
@@ -242,12 +246,14 @@ static void outputs_may_be_on_another_cluster(void **state)
 
     (void)state;
     assert_true(config->two_clusters);
-    same(config_tools_reach(config, SIDE_INPUTS),
-         "--bootstrap-server localhost:9092 --command-config FILE");
-    same(config_tools_reach(config, SIDE_OUTPUTS), "--bootstrap-server berlin:9092");
-    same(config_tools_grant(config, SIDE_OUTPUTS, "Write", "topic", "in"),
-         "kafka-acls.sh --bootstrap-server berlin:9092 --add --allow-principal User:NAME "
-         "--operation Write --topic in");
+    assert_string_equal(config_tools_reach(config, SIDE_INPUTS).text,
+                        "--bootstrap-server localhost:9092 --command-config FILE");
+    assert_string_equal(config_tools_reach(config, SIDE_OUTPUTS).text,
+                        "--bootstrap-server berlin:9092");
+    assert_string_equal(
+        config_tools_grant(config, SIDE_OUTPUTS, "Write", "topic", "in").text,
+        "kafka-acls.sh --bootstrap-server berlin:9092 --add --allow-principal User:NAME "
+        "--operation Write --topic in");
     config_free(config);
     config = config_case_good(OTHER_CLUSTER "output.sasl.password = geheim\n");
     assert_true(find(config, "sasl.password")->hidden);

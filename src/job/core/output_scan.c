@@ -426,14 +426,13 @@ static bool wait_for_stable(struct output_scan *scan, struct listed_offset *item
             return true;
         }
         if (!told) {
-            char *advice =
-                config_tools_transaction(recovery->runtime->config, SIDE_OUTPUTS, items[open].topic,
-                                         items[open].partition, items[open].offset);
-
             log_warning("output '%s'[%d]: a transaction is open at offset %" PRId64
                         "; waiting for its end, since what is ours may come after it; %s",
-                        items[open].topic, (int)items[open].partition, items[open].offset, advice);
-            free(advice);
+                        items[open].topic, (int)items[open].partition, items[open].offset,
+                        config_tools_transaction(recovery->runtime->config, SIDE_OUTPUTS,
+                                                 items[open].topic, items[open].partition,
+                                                 items[open].offset)
+                            .text);
             told = true;
         }
         wait_tell("output '%s'[%d]: a transaction is open at offset %" PRId64, items[open].topic,

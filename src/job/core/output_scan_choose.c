@@ -20,16 +20,16 @@ static bool refuse_missing(const struct recovery *recovery, const struct output 
     const struct topic_info *info =
         topic_sides_find(&recovery->topics->metadata, SIDE_OUTPUTS, output->topic);
     int64_t of = definition_find_output(&batch->definition, output->topic); /* no error topics */
-    char *command = config_tools_partitions(
-        recovery->runtime->config, SIDE_OUTPUTS, output->topic, info == NULL ? 0 : info->partitions,
-        of < 0 ? output->partition + 1 : batch->definition.outputs[of].partitions);
 
-    err_set(err, ERR_DECISION, 0,
-            "output '%s'[%" PRId32 "] isn't there, but batch %" PRId64
-            " in doubt goes to it: create it again, then start again: %s",
-            output->topic, output->partition, batch->number, command);
-    free(command);
-    return false;
+    return err_set(err, ERR_DECISION, 0,
+                   "output '%s'[%" PRId32 "] isn't there, but batch %" PRId64
+                   " in doubt goes to it: create it again, then start again: %s",
+                   output->topic, output->partition, batch->number,
+                   config_tools_partitions(recovery->runtime->config, SIDE_OUTPUTS, output->topic,
+                                           info == NULL ? 0 : info->partitions,
+                                           of < 0 ? output->partition + 1
+                                                  : batch->definition.outputs[of].partitions)
+                       .text);
 }
 
 /* ERR_DECISION in words; or where to read from. */

@@ -56,15 +56,14 @@ static bool check_batch(const struct job *job, struct err *err)
         int32_t there = info == NULL ? 0 : info->partitions;
 
         if (there < output->partitions) {
-            char *command = config_tools_partitions(job->runtime.config, SIDE_OUTPUTS,
-                                                    output->topic, there, output->partitions);
-
-            err_set(err, ERR_DECISION, 0,
-                    "batch %" PRId64 " is in doubt and goes to output '%s' with %" PRId32
-                    " partitions, but there are %" PRId32 " now. Create them, then start again: %s",
-                    batch->number, output->topic, output->partitions, there, command);
-            free(command);
-            return false;
+            return err_set(err, ERR_DECISION, 0,
+                           "batch %" PRId64 " is in doubt and goes to output '%s' with %" PRId32
+                           " partitions, but there are %" PRId32
+                           " now. Create them, then start again: %s",
+                           batch->number, output->topic, output->partitions, there,
+                           config_tools_partitions(job->runtime.config, SIDE_OUTPUTS, output->topic,
+                                                   there, output->partitions)
+                               .text);
         }
     }
     return true;

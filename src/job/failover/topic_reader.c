@@ -57,13 +57,9 @@ const struct topic_info *topic_known(const struct ledger_topic *it)
 
 bool topic_refuse_right(const struct ledger_topic *it, const char *operation, struct err *err)
 {
-    char *command = config_tools_grant(it->config, SIDE_INPUTS, operation, "topic", it->name);
-
-    err_set(err, ERR_DECISION, RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED,
-            "the job's user lacks the ACL %s on ledger.topic '%s': %s", operation, it->name,
-            command);
-    free(command);
-    return false;
+    return err_set(err, ERR_DECISION, RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED,
+                   "the job's user lacks the ACL %s on ledger.topic '%s': %s", operation, it->name,
+                   config_tools_grant(it->config, SIDE_INPUTS, operation, "topic", it->name).text);
 }
 
 bool topic_await(struct ledger_topic *it, int64_t wait_ms, struct err *err)

@@ -83,12 +83,10 @@ static void standby_tell_outside(const struct ledger_topic *it, bool *is_told)
 {
     wait_tell_brokers("the group '%s' hasn't taken this process in", it->name);
     if (!*is_told) {
-        char *command = config_tools_grant(it->config, SIDE_INPUTS, "Read", "group", it->name);
-
         log_warning("%s; trying again. Brokers may be away, or refuse a session.timeout.ms of "
                     "%" PRId64 ". Or the job's user lacks this ACL: %s",
-                    wait_reason(), it->config->session_timeout_ms, command);
-        free(command);
+                    wait_reason(), it->config->session_timeout_ms,
+                    config_tools_grant(it->config, SIDE_INPUTS, "Read", "group", it->name).text);
     }
     *is_told = true;
 }

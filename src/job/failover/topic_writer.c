@@ -74,7 +74,6 @@ bool writer_fence(struct ledger_topic *it, struct err *err)
         .opaque = writer,
         .tainted = &writer->is_tainted,
     };
-    char *command;
 
     writer_close(writer);
     atomic_store(&writer->is_tainted, false);
@@ -89,12 +88,10 @@ bool writer_fence(struct ledger_topic *it, struct err *err)
     if (err->cause != RD_KAFKA_RESP_ERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED) {
         return err_wrap(err, "ledger.topic '%s'", it->name);
     }
-    command = config_tools_grant(it->config, SIDE_INPUTS, "Write", "transactional-id", it->name);
-    err_set(err, ERR_DECISION, err->cause,
-            "the job's user may not use the name of ledger.topic as a transactional id: %s",
-            command);
-    free(command);
-    return false;
+    return err_set(
+        err, ERR_DECISION, err->cause,
+        "the job's user may not use the name of ledger.topic as a transactional id: %s",
+        config_tools_grant(it->config, SIDE_INPUTS, "Write", "transactional-id", it->name).text);
 }
 
 /* ---- a transaction ---- */

@@ -23,12 +23,10 @@ struct lacking {
 static void acls_add(const struct topics *topics, enum side side, const char *operation,
                      const char *topic, struct lacking *lacking)
 {
-    char *grant = config_tools_grant(topics->config, side, operation, "topic", topic);
-
     strbuf_list(&lacking->text, ", ", "%s on topic '%s'", operation, topic);
-    strbuf_list(&lacking->commands, " && ", "%s", grant);
+    strbuf_list(&lacking->commands, " && ", "%s",
+                config_tools_grant(topics->config, side, operation, "topic", topic).text);
     lacking->count++;
-    free(grant);
 }
 
 /* True: nothing is lacking, as far as is known. */

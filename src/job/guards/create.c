@@ -282,19 +282,16 @@ static bool create_is_outgrown(const struct topics *topics, const struct topic_i
 static bool create_may_grow(const struct config *config, const struct topic_info *input,
                             const struct topic_info *output, struct err *err)
 {
-    char *command;
-
     if (config->create_topics) {
         return true;
     }
-    command = config_tools_partitions(config, SIDE_OUTPUTS, output->topic, output->partitions,
-                                      input->partitions);
-    err_set(err, ERR_DECISION, 0,
-            "input '%s' has %" PRId32 " partitions now, and its output '%s' only %" PRId32
-            ". Add the others (%s), or let output.create.topics=true do that",
-            input->topic, input->partitions, output->topic, output->partitions, command);
-    free(command);
-    return false;
+    return err_set(err, ERR_DECISION, 0,
+                   "input '%s' has %" PRId32 " partitions now, and its output '%s' only %" PRId32
+                   ". Add the others (%s), or let output.create.topics=true do that",
+                   input->topic, input->partitions, output->topic, output->partitions,
+                   config_tools_partitions(config, SIDE_OUTPUTS, output->topic, output->partitions,
+                                           input->partitions)
+                       .text);
 }
 
 void create_partitions(struct topics *topics)
@@ -337,21 +334,20 @@ bool create_refuse(const struct config *config, const struct topic_sides *metada
     struct origin origin = create_origin(config, metadata, topic);
     bool can_keep = origin.is_for_errors && config->output_table != NULL &&
                     config->on_bad_record != ON_BAD_RECORD_KEEP;
-    char *command;
 
     if (info != NULL && info->is_hidden) {
         topic_metadata_refuse_hidden(topic, err);
         return can_keep &&
                err_wrap(err, "without on.bad.record=keep, the job needs a dead-letter topic");
     }
-    command = config_tools_partitions(config, SIDE_OUTPUTS, topic, 0,
-                                      origin.partitions > 0 ? origin.partitions : 1);
     err_set(err, ERR_DECISION, 0,
             "the %s '%s' isn't there: create it (%s), let output.create.topics=true do it, or fix "
             "the name%s",
-            origin.is_for_errors ? "dead-letter topic" : "output topic", topic, command,
+            origin.is_for_errors ? "dead-letter topic" : "output topic", topic,
+            config_tools_partitions(config, SIDE_OUTPUTS, topic, 0,
+                                    origin.partitions > 0 ? origin.partitions : 1)
+                .text,
             can_keep ? ". With on.bad.record=keep the job needs none" : "");
-    free(command);
     return err_about(err, topic);
 }
 

@@ -400,19 +400,17 @@ static bool refuse_hanging(const struct config *config, const struct marker_part
 {
     const struct ledger_output *row = &partition->row;
     int64_t offset = partition->log[OFFSET_LAST_STABLE];
-    char *command = config_tools_abort(config, SIDE_OUTPUTS, row->topic, row->partition, offset);
 
-    err_set(err, ERR_DECISION, 0,
-            "output '%s'[%" PRId32 "] has a hanging transaction of this job at offset %" PRId64
-            ", and the next commit would duplicate its records. %sA job that has stopped can start "
-            "after the abort. To abort it: %s",
-            row->topic, row->partition, offset,
-            has_committed_unstable(partition)
-                ? "Committed records hang with it: the job will report them as lost. "
-                : "",
-            command);
-    free(command);
-    return false;
+    return err_set(
+        err, ERR_DECISION, 0,
+        "output '%s'[%" PRId32 "] has a hanging transaction of this job at offset %" PRId64
+        ", and the next commit would duplicate its records. %sA job that has stopped can start "
+        "after the abort. To abort it: %s",
+        row->topic, row->partition, offset,
+        has_committed_unstable(partition)
+            ? "Committed records hang with it: the job will report them as lost. "
+            : "",
+        config_tools_abort(config, SIDE_OUTPUTS, row->topic, row->partition, offset).text);
 }
 
 /* Logs what hangs. Returns a partition that the job must wait for; NULL = there is none. */

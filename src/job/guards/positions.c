@@ -5,7 +5,6 @@
 #include "job/core/topics_outputs.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 #include <zlib.h>
 
 bool positions_apply(const struct topics *topics, const char *output)
@@ -21,14 +20,13 @@ bool positions_apply(const struct topics *topics, const char *output)
 static bool refuse_partitions(const struct topics *topics, const struct definition_output *output,
                               const struct topic_info *input, struct err *err)
 {
-    char *command = config_tools_partitions(topics->runtime->config, SIDE_OUTPUTS, output->topic,
-                                            output->partitions, input->partitions);
-
     err_set(err, ERR_DECISION, 0,
             "output.provenance=positions: output '%s' has fewer partitions than its input '%s', so "
             "some would get the records of several. Add partitions: %s",
-            output->topic, input->topic, command);
-    free(command);
+            output->topic, input->topic,
+            config_tools_partitions(topics->runtime->config, SIDE_OUTPUTS, output->topic,
+                                    output->partitions, input->partitions)
+                .text);
     return err_about(err, input->topic);
 }
 

@@ -160,23 +160,17 @@ bool refusal_is_sure(const struct refusal *refusal, const struct refusal_clock *
 char *refusal_advice(const struct config *config, const char *codec, const char *topic, int cause,
                      size_t bytes)
 {
-    char *reach;
-    char *advice;
-
     switch (cause) {
     case RD_KAFKA_RESP_ERR_MSG_SIZE_TOO_LARGE:
     case RD_KAFKA_RESP_ERR_INVALID_MSG_SIZE:
     case RD_KAFKA_RESP_ERR_RECORD_LIST_TOO_LARGE:
-        reach = config_tools_reach(config, SIDE_OUTPUTS);
-        advice = mem_print("%skafka-configs.sh %s --alter --topic %s --add-config "
-                           "max.message.bytes=%zu",
-                           config_compresses(config, codec)
-                               ? ""
-                               : "producer.compression.type=lz4, as the output isn't compressed; "
-                                 "or ",
-                           reach, topic, bytes + ROOM_BYTES);
-        free(reach);
-        return advice;
+        return mem_print("%skafka-configs.sh %s --alter --topic %s --add-config "
+                         "max.message.bytes=%zu",
+                         config_compresses(config, codec)
+                             ? ""
+                             : "producer.compression.type=lz4, as the output isn't compressed; "
+                               "or ",
+                         config_tools_reach(config, SIDE_OUTPUTS).text, topic, bytes + ROOM_BYTES);
     case RD_KAFKA_RESP_ERR_INVALID_TIMESTAMP:
         return mem_text("the topic's message.timestamp.after.max.ms or .before.max.ms");
     case RD_KAFKA_RESP_ERR_INVALID_RECORD:

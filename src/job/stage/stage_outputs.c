@@ -33,15 +33,14 @@ static bool refuse_partition(const struct staging *staging, const struct outbox_
                              int32_t count, struct err *err)
 {
     const char *topic = staging->job->active.outbox.topics[record->topic];
-    char *command = config_tools_partitions(staging->job->runtime.config, SIDE_OUTPUTS, topic,
-                                            count, record->partition + 1);
 
-    err_set(err, ERR_DECISION, 0,
-            "a row for output names partition %" PRId32 " of '%s', which has %" PRId32
-            ": correct the SQL, or add partitions: %s",
-            record->partition, topic, count, command);
-    free(command);
-    return false;
+    return err_set(err, ERR_DECISION, 0,
+                   "a row for output names partition %" PRId32 " of '%s', which has %" PRId32
+                   ": correct the SQL, or add partitions: %s",
+                   record->partition, topic, count,
+                   config_tools_partitions(staging->job->runtime.config, SIDE_OUTPUTS, topic, count,
+                                           record->partition + 1)
+                       .text);
 }
 
 bool staging_find_outputs(struct staging *staging, struct err *err)

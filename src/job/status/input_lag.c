@@ -167,16 +167,15 @@ static bool has_begun_to_wait(int64_t stable, struct written *written, int64_t l
 static void warn_of_waiting(const struct config *config, const struct ledger_input *input,
                             int64_t stable, size_t others)
 {
-    char *advice =
-        config_tools_transaction(config, SIDE_INPUTS, input->topic, input->partition, stable);
     char *more = others > 0 ? mem_print(", as in %zu other input partitions", others) : NULL;
 
-    log_warning("input '%s'[%" PRId32 "]: a transaction is open at offset %" PRId64 ", and %" PRId64
-                " offsets wait for its end (isolation.level=read_committed)%s; %s",
-                input->topic, input->partition, stable, input->end_offset - stable,
-                more != NULL ? more : "", advice);
+    log_warning(
+        "input '%s'[%" PRId32 "]: a transaction is open at offset %" PRId64 ", and %" PRId64
+        " offsets wait for its end (isolation.level=read_committed)%s; %s",
+        input->topic, input->partition, stable, input->end_offset - stable,
+        more != NULL ? more : "",
+        config_tools_transaction(config, SIDE_INPUTS, input->topic, input->partition, stable).text);
     free(more);
-    free(advice);
 }
 
 void input_lag_warn(struct input_lag *lag, const struct planner *planner)

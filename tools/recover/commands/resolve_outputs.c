@@ -66,14 +66,11 @@ static bool judge_output(const struct survey *survey, struct resolve_output *fou
                        survey->stages_batches ? "" : ", or replay");
     }
     if (verdict == OUTPUT_MISSING) {
-        char *command = survey_advise_output(survey, output->topic, output->partition);
-
-        err_set(err, ERR_DECISION, 0,
-                "output '%s'[%d] isn't there, and batch %" PRId64
-                " can't be finished without it. Create it, then try again: %s",
-                output->topic, (int)output->partition, survey->batch.number, command);
-        free(command);
-        return false;
+        return err_set(err, ERR_DECISION, 0,
+                       "output '%s'[%d] isn't there, and batch %" PRId64
+                       " can't be finished without it. Create it, then try again: %s",
+                       output->topic, (int)output->partition, survey->batch.number,
+                       survey_advise_output(survey, output->topic, output->partition).text);
     }
     return true;
 }

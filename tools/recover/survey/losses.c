@@ -16,13 +16,10 @@ static bool is_lost(const void *arg, const struct survey_partition *partition)
 static bool refuse_missing(const struct survey *survey, const struct survey_partition *partition,
                            struct err *err)
 {
-    char *command = survey_advise_output(survey, partition->topic, partition->partition);
-
-    err_set(err, ERR_DECISION, 0,
-            "output '%s'[%d] isn't there: create it again, then try again: %s", partition->topic,
-            (int)partition->partition, command);
-    free(command);
-    return false;
+    return err_set(err, ERR_DECISION, 0,
+                   "output '%s'[%d] isn't there: create it again, then try again: %s",
+                   partition->topic, (int)partition->partition,
+                   survey_advise_output(survey, partition->topic, partition->partition).text);
 }
 
 /* `stored`: the loss that the job has met there, NULL = none. A topic that nobody has created again

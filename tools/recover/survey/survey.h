@@ -17,6 +17,7 @@
 #define SURVEY_H
 
 #include "base/strlist.h"
+#include "config/config_tools.h"
 #include "job/database/database_admin.h"
 #include "job/failover/ledger_topic.h"
 #include "kafka/client.h"
@@ -227,8 +228,9 @@ MUST_CHECK bool survey_check_partitions(const struct survey *survey, const char 
                                         struct err *err);
 
 /* The command that creates a missing output partition, with the others that the batch in doubt or
- * else the ledger has of its topic. A topic that is there keeps its records. Free it. */
-char *survey_advise_output(const struct survey *survey, const char *topic, int32_t partition);
+ * else the ledger has of its topic. A topic that is there keeps its records. */
+struct tool_advice survey_advise_output(const struct survey *survey, const char *topic,
+                                        int32_t partition);
 
 /* *moved_out: that side is on another cluster than the ledger's. False if either is unknown. */
 MUST_CHECK bool survey_has_moved(const struct survey *survey, enum side side, bool *moved_out,

@@ -309,7 +309,6 @@ bool survey_check_partitions(const struct survey *survey, const char *topic, str
     int32_t partitions = survey_partitions(survey, SIDE_INPUTS, topic);
     int32_t before = (int32_t)ledger_inputs_count(&survey->inputs, topic);
     int64_t last = ledger_inputs_find(&survey->inputs, topic, before - 1);
-    char *command;
 
     if (partitions >= before || last < 0) {
         return true;
@@ -319,15 +318,15 @@ bool survey_check_partitions(const struct survey *survey, const char *topic, str
                            strcmp(info->topic_id, survey->inputs.items[last].topic_id) != 0)) {
         return true;
     }
-    command = config_tools_partitions(survey->config, SIDE_INPUTS, topic, partitions, before);
-    err_set(err, ERR_DECISION, 0,
-            "'%s' has %" PRId32 " partitions, and had %" PRId32 ". Create them, then try again: %s",
-            topic, partitions, before, command);
-    free(command);
-    return false;
+    return err_set(
+        err, ERR_DECISION, 0,
+        "'%s' has %" PRId32 " partitions, and had %" PRId32 ". Create them, then try again: %s",
+        topic, partitions, before,
+        config_tools_partitions(survey->config, SIDE_INPUTS, topic, partitions, before).text);
 }
 
-char *survey_advise_output(const struct survey *survey, const char *topic, int32_t partition)
+struct tool_advice survey_advise_output(const struct survey *survey, const char *topic,
+                                        int32_t partition)
 {
     const struct definition *definition = &survey->batch.definition;
     int64_t of = definition_find_output(definition, topic);
