@@ -107,26 +107,24 @@ MUST_CHECK bool postgres_finish_rows(struct postgres *postgres,
  * statement that has failed. From 1 on; 0 = none. */
 size_t postgres_refused_line(const struct postgres *postgres);
 
-/* The last error may come from a value that is invalid for its column, but doesn't name the
- * column. */
-bool postgres_may_be_value(const struct postgres *postgres);
-
-/* The last error was a duplicate key. */
-bool postgres_is_duplicate(const struct postgres *postgres);
-bool postgres_has_met_duplicate(const struct postgres *postgres); /* … or any error before it */
-
-/* The last error had the catch-all SQLSTATE XX000. That gives ERR_DECISION, but poolers also use it
- * for transient errors. */
-bool postgres_may_be_transient(const struct postgres *postgres);
-
-/* The limit that the last error may come from, until postgres_disconnect. */
 enum postgres_limit {
     POSTGRES_LIMIT_NONE,
     POSTGRES_LIMIT_QUERY, /* the query was cancelled, lost its connection, or ran out of memory */
     POSTGRES_LIMIT_LOCKS, /* the server's lock table is full */
 };
 
-enum postgres_limit postgres_limit_met(const struct postgres *postgres);
+/* What is known of the last error. */
+struct postgres_fault {
+    /* It may come from a value that is invalid for its column, but doesn't name the column. */
+    bool may_be_value;
+    bool is_duplicate;      /* of a key */
+    bool has_met_duplicate; /* it was, or any error before it */
+    /* It had the catch-all SQLSTATE XX000. That gives ERR_DECISION, but poolers also use it for
+     * transient errors. */
+    bool may_be_transient;
+    enum postgres_limit limit_met; /* that it may come from, until postgres_disconnect */
+};
+const struct postgres_fault *postgres_fault(const struct postgres *postgres);
 
 /* A text for SQL, in quotes. The caller frees it. */
 char *postgres_quote_text(const char *text);

@@ -169,18 +169,16 @@ bool postgres_aside_load(struct postgres *postgres, const char *job, enum aside_
                          struct err *err)
 {
     struct buffer rooms[COLUMNS] = {0};
-    char *name = postgres_quote_text(job);
-    char *values = postgres_offset_values(partitions);
     const char *order = CHOICES[choice].order;
     int64_t last_id = 0;
     bool wants_more;
     bool ok;
 
     do {
-        ok = postgres_run(postgres,
-                          mem_print(LOAD_SQL, values, name, CHOICES[choice].condition, last_id,
-                                    order, PAGE_ENTRIES, order, PAGE_BYTES),
-                          err);
+        ok = postgres_runf(postgres, err, LOAD_SQL,
+                           postgres_keep(postgres, postgres_offset_values(partitions)),
+                           postgres_literal(postgres, job), CHOICES[choice].condition, last_id,
+                           order, PAGE_ENTRIES, order, PAGE_BYTES);
         wants_more = ok && postgres_row_count(postgres) > 0;
         for (int row = 0; wants_more && row < postgres_row_count(postgres); row++) {
             const struct aside_entry entry = entry_read(postgres, row, rooms);
@@ -192,8 +190,6 @@ bool postgres_aside_load(struct postgres *postgres, const char *job, enum aside_
     for (int column = 0; column < COLUMNS; column++) {
         buffer_deinit(&rooms[column]);
     }
-    free(name);
-    free(values);
     return ok;
 }
 
@@ -260,16 +256,14 @@ bool postgres_aside_delete_wanted(struct postgres *postgres, const char *job, co
 bool postgres_aside_ack_sent(struct postgres *postgres, const char *job,
                              const struct shared_offsets *partitions, struct err *err)
 {
-    char *name = postgres_quote_text(job);
-    char *values = postgres_offset_values(partitions);
     bool ok;
 
     do {
-        ok = postgres_run(postgres, mem_print(ACK_SQL, values, name, PAGE_ENTRIES, values, name),
-                          err);
+        const char *name = postgres_literal(postgres, job);
+        const char *values = postgres_keep(postgres, postgres_offset_values(partitions));
+
+        ok = postgres_runf(postgres, err, ACK_SQL, values, name, PAGE_ENTRIES, values, name);
     } while (ok && postgres_row_count(postgres) == PAGE_ENTRIES);
-    free(name);
-    free(values);
     return ok;
 }
 
@@ -283,13 +277,11 @@ bool postgres_aside_choose(struct postgres *postgres, const char *job,
 
     strbuf_add(&rest, " AND state = 'kept'");
     if (which != NULL) {
-        char *topic = postgres_quote_text(which->topic);
 
         strbuf_add(&rest,
                    " AND topic = %s AND %" PRId32 " IN (partition, -1) AND %" PRId64
                    " IN (record_offset, -1)",
-                   topic, which->partition, which->offset);
-        free(topic);
+                   postgres_literal(postgres, which->topic), which->partition, which->offset);
     }
     strbuf_add(&rest, "%s) SELECT reason, count(*) FROM chosen GROUP BY 1 ORDER BY 2 DESC, 1",
                want ? " RETURNING reason" : "");
@@ -307,29 +299,22 @@ bool postgres_aside_choose(struct postgres *postgres, const char *job,
 bool postgres_aside_delete_from(struct postgres *postgres, const char *job,
                                 const struct shared_offsets *partitions, struct err *err)
 {
-    char *name = postgres_quote_text(job);
-    char *values = postgres_offset_values(partitions);
-    bool ok = postgres_run(postgres,
-                           mem_print("DELETE FROM oncesink_set_aside a USING %s WHERE " IS_LISTED
-                                     " AND state <> 'skip' AND record_offset >= p.next_offset",
-                                     values, name),
-                           err);
-
-    free(name);
-    free(values);
-    return ok;
+    return postgres_runf(postgres, err,
+                         "DELETE FROM oncesink_set_aside a USING %s WHERE " IS_LISTED
+                         " AND state <> 'skip' AND record_offset >= p.next_offset",
+                         postgres_keep(postgres, postgres_offset_values(partitions)),
+                         postgres_literal(postgres, job));
 }
 
 bool postgres_aside_leave_topic(struct postgres *postgres, const char *job, const char *topic,
                                 struct err *err)
 {
-    char *skipped = mem_print(" AND topic = '%s' AND state = 'skip'", topic);
-    char *unsent = mem_print(" AND topic = '%s' AND state = 'unsent'", topic);
-    bool ok = postgres_job_run(postgres, "DELETE FROM oncesink_set_aside", job, skipped, err) &&
-              postgres_job_run(postgres, "UPDATE oncesink_set_aside SET state = 'kept'", job,
-                               unsent, err);
+    const char *name = postgres_literal(postgres, job);
 
-    free(skipped);
-    free(unsent);
-    return ok;
+    return postgres_runf(
+        postgres, err,
+        "DELETE FROM oncesink_set_aside WHERE (job, topic, state) = (%s, '%s', 'skip'); "
+        "UPDATE oncesink_set_aside SET state = 'kept' "
+        "WHERE (job, topic, state) = (%s, '%s', 'unsent')",
+        name, topic, name, topic);
 }

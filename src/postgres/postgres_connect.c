@@ -360,7 +360,7 @@ bool postgres_connect(struct postgres *postgres, struct err *err)
     enum config_login_to to = postgres->is_source ? CONFIG_TO_SOURCE : CONFIG_TO_DATABASE;
     const char *setting = postgres_setting(postgres);
 
-    postgres->may_be_transient = false;
+    postgres->fault.may_be_transient = false;
     if (!postgres_load(err) || !postgres_check_address(postgres, err)) {
         return false;
     }
@@ -401,7 +401,7 @@ void postgres_disconnect(struct postgres *postgres)
     free(postgres->prepared);
     free(postgres->asked_ahead);
     postgres->prepared = postgres->asked_ahead = NULL;
-    postgres->limit_met = POSTGRES_LIMIT_NONE;
+    postgres->fault.limit_met = POSTGRES_LIMIT_NONE;
 }
 
 bool postgres_is_connected(const struct postgres *postgres)

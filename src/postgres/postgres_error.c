@@ -27,7 +27,7 @@ bool postgres_lost(struct postgres *postgres, struct err *err)
 {
     const char *words = pq.PQerrorMessage(postgres->connection);
 
-    postgres->limit_met = POSTGRES_LIMIT_QUERY;
+    postgres->fault.limit_met = POSTGRES_LIMIT_QUERY;
     err_set(err, ERR_TEMPORARY, 0, "PostgreSQL: %.*s", (int)strcspn(words, "\n"), words);
     text_clean(err->text, sizeof(err->text));
     return false;
@@ -214,11 +214,11 @@ bool postgres_refuse(struct postgres *postgres, const PGresult *result, struct e
         return postgres_lost(postgres, err);
     }
     kind = error_kind(result, column[0] != '\0');
-    postgres->limit_met = kind == ERR_TEMPORARY ? error_limit(result) : POSTGRES_LIMIT_NONE;
-    postgres->may_be_transient = strcmp(state, "XX000") == 0;
-    postgres->is_duplicate = strcmp(state, "23505") == 0;
-    postgres->has_met_duplicate |= postgres->is_duplicate;
-    postgres->may_be_value =
+    postgres->fault.limit_met = kind == ERR_TEMPORARY ? error_limit(result) : POSTGRES_LIMIT_NONE;
+    postgres->fault.may_be_transient = strcmp(state, "XX000") == 0;
+    postgres->fault.is_duplicate = strcmp(state, "23505") == 0;
+    postgres->fault.has_met_duplicate |= postgres->fault.is_duplicate;
+    postgres->fault.may_be_value =
         column[0] == '\0' &&
         (kind == ERR_DECISION || strncmp(state, "22", 2) == 0 || strcmp(state, "42601") == 0);
     /* The hint tells what ends the wait. */
@@ -258,29 +258,9 @@ size_t postgres_refused_line(const struct postgres *postgres)
     return postgres->refused_line;
 }
 
-bool postgres_may_be_value(const struct postgres *postgres)
+const struct postgres_fault *postgres_fault(const struct postgres *postgres)
 {
-    return postgres->may_be_value;
-}
-
-bool postgres_is_duplicate(const struct postgres *postgres)
-{
-    return postgres->is_duplicate;
-}
-
-bool postgres_has_met_duplicate(const struct postgres *postgres)
-{
-    return postgres->has_met_duplicate;
-}
-
-bool postgres_may_be_transient(const struct postgres *postgres)
-{
-    return postgres->may_be_transient;
-}
-
-enum postgres_limit postgres_limit_met(const struct postgres *postgres)
-{
-    return postgres->limit_met;
+    return &postgres->fault;
 }
 
 /* A COMMIT that is cancelled while it waits for a standby succeeds, with only this warning. */

@@ -45,17 +45,13 @@ struct postgres {
     PGconn *connection; /* NULL = none */
     PGresult *rows;
     size_t refused_line;
-    enum postgres_limit limit_met;
-    bool may_be_value;      /* of the last error */
-    bool is_duplicate;      /* of the last error */
-    bool has_met_duplicate; /* of any error so far */
-    bool may_be_transient;  /* of the last error */
-    bool is_unreplicated;   /* the last statement has committed, but no standby has confirmed it */
-    char *asked_ahead;      /* the text of postgres_ask_ahead, until its answer is taken */
-    char *prepared;         /* the text of the last postgres_send; NULL = all are finished */
-    size_t runs;            /* of that text, since it was parsed */
-    size_t unflushed;       /* bytes of parameters since the last flush */
-    struct strlist pieces;  /* of postgres_keep */
+    struct postgres_fault fault;
+    bool is_unreplicated;  /* the last statement has committed, but no standby has confirmed it */
+    char *asked_ahead;     /* the text of postgres_ask_ahead, until its answer is taken */
+    char *prepared;        /* the text of the last postgres_send; NULL = all are finished */
+    size_t runs;           /* of that text, since it was parsed */
+    size_t unflushed;      /* bytes of parameters since the last flush */
+    struct strlist pieces; /* of postgres_keep */
     char name[POSTGRES_NAME_SIZE];
 };
 

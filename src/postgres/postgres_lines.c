@@ -95,7 +95,7 @@ static enum write_method writer_choose_for_key(struct postgres_writer *writer)
     /* ON CONFLICT adds half to PostgreSQL's work for a new row. But without it an old key is an
      * error in the server's log, so one such error is enough. */
     if (writer->from->rows->are_inserts && writer->def->postgres.order == ORDER_FREE &&
-        !writer->from->has_failed && !postgres_has_met_duplicate(writer->postgres)) {
+        !writer->from->has_failed && !postgres_fault(writer->postgres)->has_met_duplicate) {
         return WRITE_INSERT;
     }
     return WRITE_UPSERT;

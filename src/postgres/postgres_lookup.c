@@ -275,7 +275,7 @@ static bool lookup_ask(struct lookup *lookup, const char *sql, const struct colu
               postgres_finish_rows(postgres, lookup_take, lookup, err);
 
     buffer_deinit(&json);
-    if (!ok && err->kind == ERR_DECISION && postgres_may_be_value(postgres)) {
+    if (!ok && err->kind == ERR_DECISION && postgres_fault(postgres)->may_be_value) {
         err->kind = ERR_CONTENT;
     }
     if (!ok && err->kind != ERR_CONTENT) {

@@ -30,7 +30,7 @@ struct chunk {
     size_t sent_count;
     /* After a failure. */
     size_t named;      /* index of the row that seems to be the cause; SIZE_MAX = unknown */
-    bool may_be_value; /* postgres_may_be_value */
+    bool may_be_value; /* postgres_fault.may_be_value */
 };
 
 bool postgres_write_anew(struct postgres *postgres, struct err *err)
@@ -275,7 +275,7 @@ static bool chunk_run(struct chunk *chunk, size_t from, size_t until, struct err
         return true;
     }
     chunk->may_be_value =
-        !writer_explain_refusal(chunk->writer, err) && postgres_may_be_value(postgres);
+        !writer_explain_refusal(chunk->writer, err) && postgres_fault(postgres)->may_be_value;
     if (postgres_refused_line(postgres) > 0) {
         chunk->named = chunk->sent[postgres_refused_line(postgres) - 1];
     }
@@ -384,7 +384,7 @@ static bool writer_search(struct chunk *chunk, struct err *err)
         }
         /* Another transaction may have inserted the row's key at the same moment. It has committed
          * by now, so a second try finds that row, and updates it. */
-        if (writer_has_key(writer) && postgres_is_duplicate(writer->postgres) &&
+        if (writer_has_key(writer) && postgres_fault(writer->postgres)->is_duplicate &&
             search.retried != until) {
             search.fails = search.retried = until;
             continue;

@@ -153,7 +153,7 @@ MUST_CHECK bool postgres_write_roll_back(struct postgres *postgres, struct err *
 /* ---- postgres_bad_value.c ---- */
 
 /* `err` has refused the line, and gets its column if that is found. `may_be_value`: as
- * postgres_may_be_value has told. False: the search has failed, and `err` says why. */
+ * postgres_fault.may_be_value has told. False: the search has failed, and `err` says why. */
 MUST_CHECK bool postgres_bad_value_find(struct postgres_writer *writer, struct bytes line,
                                         bool may_be_value, struct err *err);
 

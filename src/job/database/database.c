@@ -31,7 +31,7 @@ enum {
     PAUSE_MS = 200,
     WATCH_MS = 60000,
     WATCH_LATE_MS = 10000,    /* a batch may put off a look for so long */
-    TRANSIENT_TRIES_MAX = 10, /* tries after postgres_may_be_transient */
+    TRANSIENT_TRIES_MAX = 10, /* tries after postgres_fault.may_be_transient */
 };
 
 struct database *database_new(struct job *job)
@@ -209,7 +209,7 @@ bool database_keep_trying(struct database *database, database_attempt *attempt, 
             continue;
         }
         /* Poolers report transient errors as XX000: try ten more times. */
-        if (err->kind == ERR_DECISION && postgres_may_be_transient(database->postgres) &&
+        if (err->kind == ERR_DECISION && postgres_fault(database->postgres)->may_be_transient &&
             failures++ < TRANSIENT_TRIES_MAX) {
             err->kind = ERR_TEMPORARY;
         }
@@ -231,7 +231,7 @@ bool database_try(struct database *database, database_attempt *attempt, void *ar
     database_disconnect(database, err);
     /* The rows may have been made for columns that have changed since. So the first failure only
      * gives the batch up: the next batch is made for the new columns. */
-    failures_max = postgres_may_be_transient(database->postgres) ? TRANSIENT_TRIES_MAX : 1;
+    failures_max = postgres_fault(database->postgres)->may_be_transient ? TRANSIENT_TRIES_MAX : 1;
     if ((err->kind == ERR_DECISION || err->kind == ERR_SETTINGS) &&
         database->failures++ < failures_max) {
         err->kind = ERR_TEMPORARY;

@@ -212,7 +212,7 @@ static bool columns_run_alteration(struct postgres *postgres, struct target *tar
         return true;
     }
     if ((err->kind != ERR_DECISION && err->kind != ERR_CONTENT) ||
-        postgres_may_be_transient(postgres)) {
+        postgres_fault(postgres)->may_be_transient) {
         return err_wrap(err, "output.alter.columns: %s", item->statement);
     }
     alter_give_up(&target->alter, target->def, item, err->text);

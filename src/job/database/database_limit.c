@@ -64,7 +64,7 @@ static void limit_advise(const struct database *database, bool is_locks, struct 
 static void limit_shrink(struct database *database, int64_t took_ms, struct err *err)
 {
     struct database_limit *limit = &database->limit;
-    bool is_locks = postgres_limit_met(database->postgres) == POSTGRES_LIMIT_LOCKS;
+    bool is_locks = postgres_fault(database->postgres)->limit_met == POSTGRES_LIMIT_LOCKS;
     int64_t size = clamp(limit_batch_size(database), 1, limit->rows > 0 ? limit->rows : INT64_MAX);
     bool is_smallest = size == 1 || (is_locks && !database->is_shared);
 
@@ -110,7 +110,7 @@ void database_limit_learn(struct database *database, int64_t began_ms, bool is_w
     if (is_written) {
         limit_grow(database, clock_monotonic_ms() - began_ms);
     } else if (err->kind == ERR_TEMPORARY &&
-               postgres_limit_met(database->postgres) != POSTGRES_LIMIT_NONE) {
+               postgres_fault(database->postgres)->limit_met != POSTGRES_LIMIT_NONE) {
         limit_shrink(database, clock_monotonic_ms() - began_ms, err);
     }
 }

@@ -40,11 +40,7 @@ static char *aside_explain(struct target *target, const struct batch_run *run,
 static bool check_aside(struct ledger *ledger, struct output_table *table, struct batch_run *run,
                         const struct batch_aside *aside, struct err *err)
 {
-    const struct input_record *input = &run->records->items[aside->record];
-    const struct range *range = &run->batch->ranges[input->range];
-    const struct ledger_record record = {.topic = run->batch->definition.inputs[range->input].topic,
-                                         .partition = range->partition,
-                                         .offset = input->offset};
+    const struct ledger_record record = bad_records_origin(run, aside->record);
     bool skipped;
 
     if (!ledger_is_skipped(ledger, &record, &skipped, err)) {

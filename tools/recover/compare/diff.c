@@ -111,7 +111,7 @@ enum table_side diff_side_at_limit(const struct diff *diff, const struct err *er
     if (err->kind != ERR_TEMPORARY) {
         return TABLE_SIDES;
     }
-    if (postgres_limit_met(diff->servers[IN_COPY]) == POSTGRES_LIMIT_QUERY) {
+    if (postgres_fault(diff->servers[IN_COPY])->limit_met == POSTGRES_LIMIT_QUERY) {
         return IN_COPY;
     }
     return diff->kind->is_at_limit(diff) ? IN_SOURCE : TABLE_SIDES;

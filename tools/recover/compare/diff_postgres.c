@@ -84,7 +84,7 @@ static void pg_source_disconnect(struct diff *diff)
 
 static bool pg_source_is_at_limit(const struct diff *diff)
 {
-    return postgres_limit_met(diff->servers[IN_SOURCE]) == POSTGRES_LIMIT_QUERY;
+    return postgres_fault(diff->servers[IN_SOURCE])->limit_met == POSTGRES_LIMIT_QUERY;
 }
 
 static bool pg_source_ask_facts(struct diff *diff, struct err *err)

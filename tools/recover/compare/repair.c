@@ -215,7 +215,7 @@ static void repair_hide_values(const struct postgres *postgres, struct err *err)
 {
     char *detail = strstr(err->text, " (");
 
-    if (postgres_may_be_value(postgres)) {
+    if (postgres_fault(postgres)->may_be_value) {
         err_set(err, ERR_CONTENT, 0, "a value doesn't fit the type of its column in the copy");
     } else if (detail != NULL) {
         *detail = '\0';
