@@ -42,10 +42,9 @@ def test_names_stay_names_and_values_stay_values(drift):
 
 
 def test_it_brings_nothing_that_the_connector_keeps_back(drift):
-    columns = f"{PLAIN}, iban text, pin text, mail text"
-    drift.create("t", f"{columns}, extra text", "(1, 'a', 'DE1', '11', 'a@', 'e'), (2, 'b', 'DE2', '22', 'b@', 'e')", in_copy=columns,
+    drift.create("t", f"{PLAIN}, iban text, pin text, mail text", "(1, 'a', 'DE1', '11', 'a@'), (2, 'b', 'DE2', '22', 'b@')",
                  masked=["iban"], excluded=["pin"])
-    drift.source.run("CREATE TABLE other (v text)")
+    drift.source.run("CREATE TABLE other (v text); ALTER TABLE t ADD extra text DEFAULT 'e'")
     drift.set(source__exclude__columns="public.other.v, Public.T.mail")
     drift.run_job()
     drift.copy.run("DELETE FROM t WHERE id = 2; UPDATE t SET v = 'x', mail = 'hashed'")
