@@ -2,6 +2,7 @@
 #include "postgres/postgres_writer.h"
 
 #include "base/text.h"
+#include "table/value/coerce.h"
 #include "table/value/nul.h"
 
 static bool writer_name_column(struct postgres_writer *writer, size_t culprit, struct err *err)
@@ -90,9 +91,27 @@ static bool writer_explain_zero(struct postgres_writer *writer, struct bytes lin
     return false;
 }
 
+/* coerce_value has spoilt a value with two readings: adds its column and the reason to `err`.
+ * False: the row has no such value. */
+static bool writer_explain_doubt(struct postgres_writer *writer, struct bytes line, struct err *err)
+{
+    (void)rows_take_value(&line);
+    for (const struct column_map *map = writer->maps; map < writer->maps + writer->width; map++) {
+        const char *doubt =
+            coerce_doubt_in(postgres_writer_take_value(writer, map, &line, &(char){0}));
+
+        if (doubt != NULL && !map->skips_coercion) {
+            snprintf(err->text + strlen(err->text), sizeof(err->text) - strlen(err->text),
+                     " (column %s: %s)", map->column->name, doubt);
+            return true;
+        }
+    }
+    return false;
+}
+
 bool postgres_bad_value_find(struct postgres_writer *writer, struct bytes line, bool may_be_value,
                              struct err *err)
 {
-    return writer_explain_zero(writer, line, err) || !may_be_value ||
-           writer_find_column(writer, line, err);
+    return writer_explain_zero(writer, line, err) || writer_explain_doubt(writer, line, err) ||
+           !may_be_value || writer_find_column(writer, line, err);
 }

@@ -3,7 +3,6 @@
 #include "postgres/postgres_writer.h"
 
 #include "base/log.h"
-#include "table/def/warning.h"
 #include "table/row/row.h"
 
 bool postgres_resets_expects_row(const struct postgres_writer *writer,
@@ -60,17 +59,6 @@ char postgres_resets_flag_of_sql(const struct postgres_writer *writer, const str
     return FLAG_PLACEHOLDER;
 }
 
-static void warn_of_new_placeholder(const struct postgres_rows *table, size_t at)
-{
-    const char *name = table->rows->columns[at];
-    struct column *column = table_def_column(table->def, name, strlen(name), at);
-
-    warning_say(WARN_SQL_PLACEHOLDER, column->subject,
-                "%s: the column %s gets Debezium's placeholder for a large value, as no row has "
-                "that key yet. For the value itself, set " CELL_WHOLE_ROWS " in the source",
-                table->def->name, name);
-}
-
 void postgres_resets_warn(const struct postgres *postgres, const struct postgres_rows *table)
 {
     if (postgres_text(postgres, 0, 0)[0] == '\0') {
@@ -81,7 +69,11 @@ void postgres_resets_warn(const struct postgres *postgres, const struct postgres
         const char *flags = postgres_text(postgres, row, 0);
 
         if (flags[0] == '-') {
-            warn_of_new_placeholder(table, strtoul(flags + 1, NULL, 10) - 1);
+            const size_t at = strtoul(flags + 1, NULL, 10) - 1;
+            const char *name = table->rows->columns[at];
+
+            cell_warn_of_placeholder(table->def,
+                                     table_def_column(table->def, name, strlen(name), at));
         }
     }
 }

@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/search.h"
 #include "base/strbuf.h"
+#include "postgres/postgres_internal.h"
 #include "postgres/postgres_query.h"
 
 #include "table_definitions_sql.h"
@@ -213,6 +214,9 @@ static bool tables_describe(struct postgres *postgres, struct table_list list, s
         free(table->fingerprint);
         table->fingerprint = mem_text(postgres_text(postgres, row, TABLES_FINGERPRINT));
         ok = table_update(table, postgres_text(postgres, row, TABLES_JSON), err);
+        if (table->def != NULL) {
+            table->def->postgres.settings = &postgres->config->table;
+        }
         table->asked_ms = table->def != NULL ? clock_monotonic_ms() : 0;
     }
     table_list_deinit(&list);

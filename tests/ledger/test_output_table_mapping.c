@@ -21,10 +21,13 @@ static void keys_values_and_old_rows_find_their_columns(void **state)
          .records = {"{'userId':1} {'firstName':'a','City':'x'}",
                      "{'userId':2} {'firstName':'b','City':'y'}", "{'userId':1} -"},
          .rows = "2|'b'|'y'");
+    PLAY("(a_b, c)", SNAKE, BY_KEY, SET(exclude, "c"), .before = "INSERT INTO t VALUES (1, 'own')",
+         .records = {"- " UPDATE("{'aB':1,'c':1}", "{'aB':2,'c':1}")}, .rows = "1|'own'",
+         .refused = "DROP COLUMN 'c';");
     PLAY(
-        "(a_b, c)", SNAKE, BY_KEY, SET(exclude, "c"),
+        "(a_b)", SNAKE, BY_KEY, SET(exclude, "c"),
         .records = {"- " INSERT("{'aB':1,'c':1}"), "- " UPDATE("{'aB':1,'c':1}", "{'aB':2,'c':1}")},
-        .rows = "2|NULL", .warnings = {"default in the excluded column c"});
+        .rows = "2");
     PLAY("(a, b)", SET(rename, "a:b, b:a"), .records = {"- {'a':1,'b':2}"}, .rows = "2|1");
     PLAY("(id INT PRIMARY KEY, kafka_deleted)", SET(rename, "__deleted:kafka_deleted"),
          .records = {"1 {'__deleted':'false'}", "1 {'__deleted':'true'}"}, .rows = "1|1");
@@ -35,6 +38,11 @@ static void keys_values_and_old_rows_find_their_columns(void **state)
 static void a_change_of_a_key_moves_the_row(void **state)
 {
     (void)state;
+    PLAY("(id INT PRIMARY KEY, own, kafka_deleted)", BY_KEY, SET(exclude, "own"),
+         .before = "INSERT INTO t VALUES (1, 'x', 0)",
+         .records = {"{'id':1} " DELETE("{'id':1}") " __debezium.newkey={'id':2}",
+                     "{'id':2} " INSERT("{'id':2,'own':'y'}") " __debezium.oldkey={'id':1}"},
+         .rows = "1|'x'|1; 2|'x'|0");
     PLAY("(n INT PRIMARY KEY, a)", BY_KEY, SET(rename, "id:n"),
          .records =
              {"{'id':1} " INSERT("{'id':1,'a':'x'}"),

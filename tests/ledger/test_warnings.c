@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "job/status/metrics.h"
+#include "ledger/ledger_internal.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -14,6 +15,9 @@
 #include <cmocka.h>
 
 enum { HOUR_MS = 3600 * 1000 };
+
+static const struct metrics RUNNING = {
+    .job = "j", .version = "", .kafka_library = "", .ledger_library = "", .up = true};
 
 static int setup(void **state)
 {
@@ -62,46 +66,56 @@ static char *status_json(void)
     return json;
 }
 
-static void each_warning_of_wrong_rows_reaches_its_metric_and_the_status(void **state)
+static void each_warning_reaches_the_metric_and_the_status(void **state)
 {
     struct ledger *ledger = must_open(&place);
-    struct metrics metrics = {.job = "j",
-                              .version = "",
-                              .kafka_library = "",
-                              .ledger_library = "",
-                              .up = true,
-                              .has_pipeline = true};
-    int counts[WARNING_COUNT] = {0};
-    int64_t counted_by_0_7 = 0;
+    struct metrics metrics = RUNNING;
     struct err err = {0};
 
     (void)state;
     for (enum warning warning = 0; warning < WARNING_COUNT; warning++) {
-        const struct warning_row *row = &WARNINGS[warning];
-        const bool is_counted = row->metric != WARNING_NO_METRIC;
-        const int count = ++counts[warning_named(row->name)];
+        const char *name = WARNING_NAMES[warning];
 
-        assert_true(count == 1 || row->metric == WARNING_COPY_METRIC);
+        assert_int_equal(warning_named(name), warning);
         warning_say(warning, 1, "number %d", (int)warning);
         assert_true(warning_is_due(warning, 2));
-        assert_int_equal(warning_is_due(warning, 1), row->repeat == WARNING_EACH_TIME);
+        assert_false(warning_is_due(warning, 1));
         store(ledger, 1, false);
         store(ledger, 1, true);
         must(ledger_figures(ledger, &metrics.figures, &err));
-        counted_by_0_7 += row->metric == WARNING_COPY_METRIC ? 1 : 0;
-        assert_int_equal(metrics.figures.events[LEDGER_FIGURE_TOPIC], counted_by_0_7);
-        assert_int_equal(
-            is_counted,
-            has_words(metrics_text(&metrics),
-                      mem_print("\noncesink_%s_warnings_total{job_name=\"j\",kind=\"%s\"} %d\n",
-                                row->metric == WARNING_COPY_METRIC ? "copy" : "table", row->name,
-                                count)));
-        assert_int_equal(
-            is_counted,
-            has_words(status_json(), mem_print("{\"kind\":\"%s\",\"count\":%d,\"time\":\"1970-01-"
+        assert_true(has_words(
+            metrics_text(&metrics),
+            mem_print("\noncesink_copy_warnings_total{job_name=\"j\",kind=\"%s\"} 1\n", name)));
+        assert_true(
+            has_words(status_json(), mem_print("{\"kind\":\"%s\",\"count\":1,\"time\":\"1970-01-"
                                                "01T00:00:00.000Z\",\"text\":\"number %d\"}",
-                                               row->name, count, (int)warning)));
+                                               name, (int)warning)));
     }
+    ledger_close(ledger);
+}
+
+/* The rows of that time may still be wrong, but no alert can end. */
+static void a_kind_of_an_earlier_release_is_in_the_status_and_in_no_metric(void **state)
+{
+    struct ledger *ledger = must_open(&place);
+    struct metrics metrics = RUNNING;
+    struct err err = {0};
+
+    (void)state;
+    must(ledger_event(ledger, EVENT_TOPIC, 1, 0, &err, "new-field: a field is dropped"));
+    assert_int_equal(
+        sqlite3_exec(ledger->db,
+                     "UPDATE oncesink_event SET warning = 'new-field' WHERE kind = 'topic'", NULL,
+                     NULL, NULL),
+        SQLITE_OK);
+    must(ledger_figures(ledger, &metrics.figures, &err));
+    for (enum warning warning = 0; warning < WARNING_COUNT; warning++) {
+        assert_int_equal(metrics.figures.warnings[warning], 0);
+    }
+    assert_false(has_words(metrics_text(&metrics), mem_text("new-field")));
+    assert_true(has_words(status_json(),
+                          mem_text("{\"kind\":\"new-field\",\"count\":1,\"time\":\"1970-01-01T00:"
+                                   "00:00.000Z\",\"text\":\"a field is dropped\"}")));
     ledger_close(ledger);
 }
 
@@ -136,8 +150,8 @@ static void a_warning_of_an_event_comes_again_after_an_hour(void **state)
 {
     (void)state;
     warnings_renew(5);
-    warning_mute(WARN_REPEATED_EVENTS, 1);
-    warning_mute(WARN_PLACEHOLDER, 1);
+    warning_say(WARN_REPEATED_EVENTS, 1, "a repeat");
+    warning_say(WARN_PLACEHOLDER, 1, "a placeholder");
     warnings_renew(HOUR_MS + 4);
     assert_false(warning_is_due(WARN_REPEATED_EVENTS, 1));
     warnings_renew(HOUR_MS + 5);
@@ -148,8 +162,10 @@ static void a_warning_of_an_event_comes_again_after_an_hour(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(each_warning_reaches_the_metric_and_the_status, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(
-            each_warning_of_wrong_rows_reaches_its_metric_and_the_status, setup, teardown),
+            a_kind_of_an_earlier_release_is_in_the_status_and_in_no_metric, setup, teardown),
         cmocka_unit_test_setup_teardown(a_batch_that_runs_again_counts_its_warning_once, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_commit_keeps_the_warnings_that_it_has_not_stored, setup,

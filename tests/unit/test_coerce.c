@@ -8,6 +8,8 @@
 
 #include <cmocka.h>
 
+#define NO_UNIT "a number without a unit. Convert it to a time in your SQL"
+
 static void assert_coerces(const char *type, const char *value, bool is_text, const char *expected)
 {
     char *json = mem_print("{\"name\":\"t\",\"database\":true,\"utc\":true,"
@@ -59,10 +61,9 @@ static void a_whole_number_is_a_time_in_milliseconds(void **state)
     assert_becomes("timestamp with time zone", "1500", "1970-01-01T00:00:01.500Z");
     assert_becomes("timestamp(3) without time zone", "-1", "1969-12-31T23:59:59.999Z");
     assert_becomes("timestamp with time zone", "2026-03-01", "2026-03-01");
-    assert_becomes("timestamp with time zone", "1700000000000000",
-                   "1700000000000000 (unit unknown)");
-    assert_becomes("timestamp with time zone", "1700000000", "1700000000 (unit unknown)");
-    assert_becomes("interval", "5", "5 (unit unknown)");
+    assert_becomes("timestamp with time zone", "1700000000000000", NO_UNIT);
+    assert_becomes("timestamp with time zone", "1700000000", NO_UNIT);
+    assert_becomes("interval", "5", NO_UNIT);
 }
 
 static void an_offset_and_a_signed_year_keep_their_meaning(void **state)

@@ -175,8 +175,8 @@ static void a_lost_exclusion_is_refused_and_another_key_format_warns(void **stat
     config_row_given(none, config_row("output.table.exclude"))->origin = TEXT("-X");
     assert_true(may_change(excluding, none, ORDERS("a"), NULL));
     free(none->given);
-    assert_true(may_change(strings, DEFAULTS, ORDERS("a"), "with key.format = string"));
-    assert_true(may_change(DEFAULTS, strings, ORDERS("a"), "without key.format = string"));
+    assert_true(may_change(strings, DEFAULTS, ORDERS("a"), NULL)); /* the table has no key */
+    assert_true(may_change(DEFAULTS, strings, ORDERS("a"), NULL));
 }
 
 int main(void)

@@ -60,11 +60,3 @@ groups:
         expr: oncesink_copy_warnings_total > 0 unless oncesink_copy_warnings_total offset 1h
         annotations:
           summary: "Job {{ $labels.job_name }} warns that a table may be wrong: {{ $labels.kind }}."
-      - alert: OncesinkTableWarning
-        expr: increase(oncesink_table_warnings_total[1h]) > 0
-        annotations:
-          summary: "Job {{ $labels.job_name }} warns of wrong rows or lost values: {{ $labels.kind }}."
-      - alert: OncesinkFirstTableWarning
-        expr: oncesink_table_warnings_total > 0 unless oncesink_table_warnings_total offset 1h
-        annotations:
-          summary: "Job {{ $labels.job_name }} warns of wrong rows or lost values: {{ $labels.kind }}."

@@ -3,7 +3,6 @@
  * check. So the job looks at the rows itself while oncesink_job has the old topic's id. */
 #include "job/database/database_internal.h"
 
-#include "base/log.h"
 #include "config/config_inputs.h"
 #include "job/database/database_columns.h"
 #include "postgres/postgres_lookup.h"
@@ -50,14 +49,12 @@ static bool old_rows_check_topic(struct database *database, const struct postgre
     condition = old_offsets_condition(target->def, use, topic);
     ok = old_rows_exist(database, found, target->def, condition, &exist, err);
     free(condition);
-    if (!ok &&
-        (err->kind == ERR_DECISION || err->kind == ERR_CONTENT || err->kind == ERR_SETTINGS)) {
-        log_warning("input '%s' was recreated, and the old rows of %s can't be checked: %s", topic,
-                    target->def->name, err->text);
-        return true;
+    if (!ok) {
+        return err_wrap(err, "input '%s' was recreated, and the old rows of %s can't be checked",
+                        topic, target->def->name);
     }
-    if (!ok || !exist) {
-        return ok;
+    if (!exist) {
+        return true;
     }
     (void)old_offsets_refuse(target->def, use, topic, columns.wall_ms, err);
     return err_wrap(err, "input '%s' was recreated", topic);

@@ -197,21 +197,6 @@ static void print_last_batch(FILE *out, const struct metrics *metrics)
     }
 }
 
-static void print_warnings(FILE *out, const struct metrics *metrics, enum warning_metric metric,
-                           const char *name, const char *help)
-{
-    const char *last = ""; /* warnings that share a name are neighbours */
-
-    print_family(out, name, COUNTER, help);
-    for (enum warning warning = 0; warning < WARNING_COUNT; warning++) {
-        if (WARNINGS[warning].metric == metric && strcmp(WARNINGS[warning].name, last) != 0) {
-            last = WARNINGS[warning].name;
-            print_sample(out, metrics, name, "kind", last);
-            fprintf(out, "} %" PRId64 "\n", metrics->figures.warnings[warning]);
-        }
-    }
-}
-
 static void print_events(FILE *out, const struct metrics *metrics)
 {
     print_family(out, "events_total", COUNTER, "Events in the ledger, by kind.");
@@ -219,11 +204,11 @@ static void print_events(FILE *out, const struct metrics *metrics)
         print_sample(out, metrics, "events_total", "kind", EVENTS[i].kind);
         fprintf(out, "} %" PRId64 "\n", metrics->figures.events[EVENTS[i].event]);
     }
-    print_warnings(out, metrics, WARNING_COPY_METRIC, "copy_warnings_total",
-                   "Warnings that a table may be wrong, by kind.");
-    if (metrics->has_pipeline) {
-        print_warnings(out, metrics, WARNING_TABLE_METRIC, "table_warnings_total",
-                       "Further warnings that rows may be wrong, by kind.");
+    print_family(out, "copy_warnings_total", COUNTER,
+                 "Warnings that a table may be wrong, by kind.");
+    for (enum warning warning = 0; warning < WARNING_COUNT; warning++) {
+        print_sample(out, metrics, "copy_warnings_total", "kind", WARNING_NAMES[warning]);
+        fprintf(out, "} %" PRId64 "\n", metrics->figures.warnings[warning]);
     }
 }
 

@@ -132,9 +132,9 @@ static bool table_run_write(struct table_run *table_run, struct target *target, 
         return true;
     }
     if (target->def->dialect->is_ledger) {
-        sqlite_table_pad_times(table_run->sqlite, table_run_topic(table_run, record),
-                               &table_run->row);
-        return sqlite_table_add(table_run->sqlite, target, input, &table_run->row, is_one_partition,
+        return sqlite_table_spell_times(table_run->sqlite, table_run_topic(table_run, record),
+                                        &table_run->row, is_one_partition, err) &&
+               sqlite_table_add(table_run->sqlite, target, input, &table_run->row, is_one_partition,
                                 err);
     }
     fk_order_add(&table_run->fk_order, target, &table_run->row,
@@ -229,7 +229,6 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
         return table_run_set_aside(table_run, record, row->fault, err);
     }
     target_warnings_row(target, settings, change, row);
-    event_types_observe(&topic->types, target->def, change, row);
     if (!is_usual && target->run_records == 1 && !target_may_be_envelope(change->row.json)) {
         row_keep_usual(row, target->def, change);
     }

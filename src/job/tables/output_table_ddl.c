@@ -36,7 +36,7 @@ void table_run_note_extras(struct table_run *table_run, const struct topic_targe
         (void)ddl_add_part(&target->ddl, target->def, target->def->dialect, FROM_HEADERS);
         table_run->needs_ddl = target->needs_ddl = true;
     }
-    if (settings->create_columns && append_add_columns(&target->ddl, target->def, change)) {
+    if (settings->create_columns && append_add_columns(&target->ddl, target->def, change, row)) {
         table_run->needs_ddl = target->needs_ddl = true;
     }
     if (!settings->create_columns || (target->def->form & FORM_KEEPS_ENVELOPE)) {

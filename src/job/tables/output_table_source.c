@@ -1,8 +1,7 @@
 /* The ledger keeps each topic's description of its source table, so that a restart hides no sign of
  * drift. A run changes only the copy in memory. That copy is stored with the batch, and the next
  * run loads it again. So a run that is rolled back leaves nothing, and each sign counts once.
- * The same holds for the topic's latest events (repeats.h), and for its types of events
- * (table/ddl/event_types.h).
+ * The same holds for the topic's latest events (repeats.h).
  *
  * It also keeps the statements that would widen a table. A batch that PostgreSQL refuses may have
  * to stay staged, and isn't run again when the job starts with output.alter.columns. */
@@ -17,7 +16,6 @@
 #define STATE_SOURCE  "source"
 #define STATE_ALTER   "alter"
 #define STATE_DELETES "deletes"
-#define STATE_TYPES   "types"
 
 bool output_table_load_alter(struct output_table *table, struct target *target, struct err *err)
 {
@@ -41,8 +39,7 @@ bool output_table_reads_ledger(const struct output_table *table)
     for (size_t i = 0; i < table->targets->topic_count; i++) {
         const struct topic_target *topic = table->targets->topics[i];
 
-        if (!topic->is_loaded || topic->drift.has_changed || topic->repeats.has_changed ||
-            topic->types.has_changed) {
+        if (!topic->is_loaded || topic->drift.has_changed || topic->repeats.has_changed) {
             return true;
         }
     }
@@ -55,7 +52,6 @@ bool output_table_load_sources(struct output_table *table, struct err *err)
         struct topic_target *topic = table->targets->topics[i];
         char *json = NULL;
         char *deletes = NULL;
-        char *types = NULL;
 
         if (!topic->is_loaded || topic->drift.has_changed) {
             if (!ledger_state_find(table->ledger, STATE_SOURCE, topic->topic, &json, err)) {
@@ -71,13 +67,6 @@ bool output_table_load_sources(struct output_table *table, struct err *err)
             }
             repeats_reset(&topic->repeats, deletes);
             free(deletes);
-        }
-        if (!topic->is_loaded || topic->types.has_changed) {
-            if (!ledger_state_find(table->ledger, STATE_TYPES, topic->topic, &types, err)) {
-                return false;
-            }
-            event_types_reset(&topic->types, types);
-            free(types);
         }
         topic->is_loaded = true;
     }
@@ -160,15 +149,11 @@ bool output_table_store(struct output_table *table, int64_t batch, int64_t wall_
     for (size_t i = 0; ok && i < table->targets->topic_count; i++) {
         struct topic_target *topic = table->targets->topics[i];
         char *deletes = topic->repeats.has_changed ? repeats_write(&topic->repeats) : NULL;
-        char *types = topic->types.has_changed ? event_types_write(&topic->types) : NULL;
 
         ok = (!topic->drift.has_changed || source_store(table, topic, batch, wall_ms, err)) &&
              (deletes == NULL || ledger_state_stage(table->ledger, STATE_DELETES, topic->topic,
-                                                    deletes, wall_ms, err)) &&
-             (types == NULL ||
-              ledger_state_stage(table->ledger, STATE_TYPES, topic->topic, types, wall_ms, err));
+                                                    deletes, wall_ms, err));
         free(deletes);
-        free(types);
     }
     for (size_t i = 0; ok && table->sqlite == NULL && i < table->targets->count; i++) {
         const struct target *target = table->targets->items[i];

@@ -52,9 +52,10 @@ void sqlite_tables_end_run(struct sqlite_tables *tables);
 
 /* ---- sqlite_table_times.c ---- */
 
-/* Before sqlite_table_add: gives MySQL's timestamps one spelling, or warns that they have two. */
-void sqlite_table_pad_times(const struct sqlite_tables *tables, const struct topic_target *topic,
-                            struct row *row);
+/* Before sqlite_table_add: spells MySQL's timestamps as the table has them. */
+MUST_CHECK bool sqlite_table_spell_times(struct sqlite_tables *tables,
+                                         const struct topic_target *topic, struct row *row,
+                                         bool is_one_partition, struct err *err);
 
 /* ---- sqlite_table_sort.c ---- */
 

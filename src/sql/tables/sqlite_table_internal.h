@@ -47,6 +47,11 @@ MUST_CHECK bool sqlite_sort_begin(struct sqlite_tables *tables, const struct bat
                                   struct err *err);
 void sqlite_sort_deinit(struct sqlite_sort *sort);
 
+/* Does the table have a row with the key that `cells` have? Rows that wait don't count. */
+MUST_CHECK bool sqlite_table_has_row(struct sqlite_tables *tables, const struct target *target,
+                                     const struct table_key *key, struct cell *cells,
+                                     bool is_one_partition, bool *has_out, struct err *err);
+
 /* As sqlite_table_add, but at once. */
 MUST_CHECK bool sqlite_table_write(struct sqlite_tables *tables, const struct target *target,
                                    struct input_record *input, struct row *row,

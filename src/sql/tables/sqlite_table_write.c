@@ -494,6 +494,16 @@ static bool writer_find_row(const struct sqlite_writer *writer, struct row *row,
     return code == SQLITE_ROW || code == SQLITE_DONE;
 }
 
+bool sqlite_table_has_row(struct sqlite_tables *tables, const struct target *target,
+                          const struct table_key *key, struct cell *cells, bool is_one_partition,
+                          bool *has_out, struct err *err)
+{
+    struct row row = {.key = key, .cells = cells};
+    const struct sqlite_writer writer = writer_begin(tables, target, &row, is_one_partition);
+
+    return writer_find_row(&writer, &row, has_out, err);
+}
+
 static bool row_may_have_unchanged_toast(const struct row *row, const struct table_def *def)
 {
     for (size_t i = 0; row->key != NULL && i < def->count; i++) {

@@ -2,6 +2,7 @@
 
 #include "config/config_table.h"
 #include "table/def/table_form.h"
+#include "table/row/base64_paths.h"
 #include "table/value/logical_type.h"
 
 #include <yyjson.h>
@@ -21,6 +22,7 @@ void append_define(struct table_def *def, const struct table_settings *settings)
         return;
     }
     table_def_take_column(def, FROM_RAW);
+    table_def_take_column(def, FROM_BASE64);
     if (schema != NULL && column_takes_name(schema) && !(def->form & FORM_SCHEMA_FIELD)) {
         table_def_take_column(def, FROM_SCHEMA);
     }
@@ -131,7 +133,19 @@ void append_read_event(struct change *change, const struct table_def *def,
     }
 }
 
-bool append_add_columns(struct ddl *ddl, const struct table_def *def, const struct change *change)
+/* A field's own column shows its bytes, as it shows a string. Only JSON has them in base64. */
+static bool row_has_base64(const struct row *row, struct table_def *def,
+                           const struct change *change)
+{
+    const struct base64_paths paths = base64_paths_of(def, change);
+    const struct column *raw = def->parts[FROM_RAW];
+
+    return paths.is_nested || (paths.text != NULL && raw != NULL && row->fault[0] == '\0' &&
+                               cell_has_value(&row->cells[raw - def->columns]));
+}
+
+bool append_add_columns(struct ddl *ddl, struct table_def *def, const struct change *change,
+                        const struct row *row)
 {
     bool lacks = def->parts[FROM_KEY] == NULL || !table_def_keeps_value(def);
 
@@ -143,6 +157,9 @@ bool append_add_columns(struct ddl *ddl, const struct table_def *def, const stru
     }
     if (change->schema_name != NULL && def->parts[FROM_SCHEMA] == NULL) {
         lacks |= ddl_add_part(ddl, def, def->dialect, FROM_SCHEMA);
+    }
+    if (def->parts[FROM_BASE64] == NULL && row_has_base64(row, def, change)) {
+        lacks |= ddl_add_part(ddl, def, def->dialect, FROM_BASE64);
     }
     if (change->event != NULL && table_def_column(def, "op", strlen("op"), 0) == NULL &&
         table_def_column_alike(def, "op") == NULL) {

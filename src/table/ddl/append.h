@@ -9,8 +9,9 @@
 #include "config/config.h"
 #include "table/change/change.h"
 #include "table/ddl/ddl.h"
+#include "table/row/row.h"
 
-/* For a new definition: sets `is_appended`, and finds kafka_raw and kafka_schema. */
+/* For a new definition: sets `is_appended`, and finds the rule's own kafka_ columns. */
 void append_define(struct table_def *def, const struct table_settings *settings);
 
 /* ERR_SETTINGS: the table can't take each record. */
@@ -25,7 +26,8 @@ void append_read_event(struct change *change, const struct table_def *def,
 
 /* Adds the columns that the table lacks for this record, apart from those for its fields. True:
  * there are some. */
-bool append_add_columns(struct ddl *ddl, const struct table_def *def, const struct change *change);
+bool append_add_columns(struct ddl *ddl, struct table_def *def, const struct change *change,
+                        const struct row *row);
 
 /* For a record whose table is missing. ERR_DECISION: value.format may have been forgotten. */
 MUST_CHECK bool append_check_format(const struct config *config, const struct change *change,

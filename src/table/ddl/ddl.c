@@ -367,7 +367,7 @@ bool ddl_add_part(struct ddl *ddl, const struct table_def *def, const struct dia
     static const enum field_kind KINDS[COLUMN_SOURCES] = {
         [FROM_TOPIC] = FIELD_TEXT,      [FROM_PARTITION] = FIELD_INT32, [FROM_OFFSET] = FIELD_INT64,
         [FROM_TIMESTAMP] = FIELD_INT64, [FROM_KEY] = FIELD_BYTES,       [FROM_RAW] = FIELD_BYTES,
-        [FROM_SCHEMA] = FIELD_TEXT,     [FROM_HEADERS] = FIELD_JSON,
+        [FROM_SCHEMA] = FIELD_TEXT,     [FROM_BASE64] = FIELD_TEXT,     [FROM_HEADERS] = FIELD_JSON,
     };
     const char *name = column_source_name(source);
     struct ddl_column *column;

@@ -38,7 +38,8 @@ const char *column_source_name(enum column_source source)
         [FROM_OFFSET] = "kafka_offset",   [FROM_TIMESTAMP] = "kafka_timestamp",
         [FROM_KEY] = "kafka_key",         [FROM_VALUE] = "kafka_value",
         [FROM_DELETED] = "kafka_deleted", [FROM_RAW] = "kafka_raw",
-        [FROM_SCHEMA] = "kafka_schema",   [FROM_HEADERS] = "kafka_headers",
+        [FROM_SCHEMA] = "kafka_schema",   [FROM_BASE64] = "kafka_base64",
+        [FROM_HEADERS] = "kafka_headers",
     };
 
     return NAMES[source];
@@ -204,6 +205,10 @@ void table_def_free(struct table_def *def)
     for (size_t i = 0; i < def->key_count; i++) {
         free(def->keys[i].columns);
     }
+    for (size_t i = 0; i < def->cache.base64_count; i++) {
+        free(def->cache.base64[i].text);
+    }
+    free(def->cache.base64);
     table_def_forget_usual(def);
     free(def->columns);
     free(def->keys);

@@ -61,6 +61,7 @@ enum column_source {
     FROM_DELETED,
     FROM_RAW,     /* only with output.table.rules = append */
     FROM_SCHEMA,  /* the same */
+    FROM_BASE64,  /* the same */
     FROM_HEADERS, /* only with output.table.headers = store */
     COLUMN_SOURCES,
 };
@@ -148,6 +149,15 @@ struct table_in_postgres {
     struct yyjson_val *parents;  /* ids of the tables that its foreign keys point to */
     struct yyjson_val *cascades; /* … of those among them whose deletes change its rows */
     struct yyjson_val *bases;    /* … of those that it inherits from, or is a partition of */
+    /* Of the job that writes with this definition, for coerce_value; NULL = none does. */
+    const struct table_settings *settings;
+};
+
+/* Where a type of value has bytes (table/row/base64_paths.h). */
+struct base64_paths {
+    const struct field_type *type;
+    char *text;     /* such as "$.photo, $.parts[*].hash"; NULL = nowhere */
+    bool is_nested; /* some are inside an object, an array or a union */
 };
 
 /* What the job has learned from the records. */
@@ -159,6 +169,8 @@ struct table_cache {
     struct usual_field *usual_fields;
     size_t usual_count;
     const struct field_map *usual_map; /* the one that `usual_fields` hold for */
+    struct base64_paths *base64;       /* one for each type of value */
+    size_t base64_count;
 };
 
 struct table_def {

@@ -12,26 +12,15 @@
 
 enum { HOUR_MS = 3600 * 1000 };
 
-/* Ledgers and alerts have the names: never change one. Alerts on the first metric must stay quiet
- * after an upgrade, so a new warning never joins it. Only there do warnings share a name. */
-const struct warning_row WARNINGS[WARNING_COUNT] = {
-    [WARN_DRIFT] = {"drift", WARNING_COPY_METRIC, WARNING_EACH_TIME},
-    [WARN_ZERO_KEY] = {"zero-key", WARNING_COPY_METRIC, WARNING_HOURLY},
-    [WARN_UPDATE_WITHOUT_ROW] = {"update-without-row", WARNING_COPY_METRIC, WARNING_HOURLY},
-    [WARN_REPEATED_EVENTS] = {"repeated-events", WARNING_COPY_METRIC, WARNING_HOURLY},
-    [WARN_TIME_SPELLING] = {"wrong-key", WARNING_COPY_METRIC, WARNING_ONCE},
-    [WARN_MISSING_ZONE] = {"ambiguous-value", WARNING_COPY_METRIC, WARNING_ONCE},
-
-    [WARN_CASCADE] = {"cascade", WARNING_TABLE_METRIC, WARNING_ONCE},
-    [WARN_KEY_FORMAT] = {"key-format", WARNING_TABLE_METRIC, WARNING_EACH_TIME},
-
-    [WARN_RESET_COLUMN] = {"reset-column", WARNING_TABLE_METRIC, WARNING_ONCE},
-
-    [WARN_PLACEHOLDER] = {"placeholder", WARNING_TABLE_METRIC, WARNING_ONCE},
-    [WARN_SQL_PLACEHOLDER] = {"sql-placeholder", WARNING_TABLE_METRIC, WARNING_ONCE},
-    [WARN_STRING_OR_BYTES] = {"string-or-bytes", WARNING_TABLE_METRIC, WARNING_ONCE},
-    [WARN_SWAPPED_UUID] = {"swapped-uuid", WARNING_TABLE_METRIC, WARNING_ONCE},
-
+/* Ledgers and alerts have the names: never change one. */
+const char *const WARNING_NAMES[WARNING_COUNT] = {
+    [WARN_DRIFT] = "drift",
+    [WARN_ZERO_KEY] = "zero-key",
+    [WARN_UPDATE_WITHOUT_ROW] = "update-without-row",
+    [WARN_REPEATED_EVENTS] = "repeated-events",
+    [WARN_CASCADE] = "cascade",
+    [WARN_PLACEHOLDER] = "placeholder",
+    [WARN_SWAPPED_UUID] = "swapped-uuid",
 };
 
 static struct {
@@ -46,7 +35,7 @@ enum warning warning_named(const char *name)
 {
     enum warning warning = 0;
 
-    while (warning < WARNING_COUNT && strcmp(WARNINGS[warning].name, name) != 0) {
+    while (warning < WARNING_COUNT && strcmp(WARNING_NAMES[warning], name) != 0) {
         warning++;
     }
     return warning;
@@ -64,24 +53,16 @@ bool warning_is_due(enum warning warning, uint64_t subject)
     return !hash_set_has(&state.said[warning], subject);
 }
 
-void warning_mute(enum warning warning, uint64_t subject)
-{
-    if (WARNINGS[warning].repeat != WARNING_EACH_TIME) {
-        hash_set_add(&state.said[warning], subject);
-    }
-}
-
 void warnings_renew(int64_t now_ms)
 {
     if (now_ms < state.renewal_ms) {
         return;
     }
     state.renewal_ms = now_ms + HOUR_MS;
-    for (enum warning warning = 0; warning < WARNING_COUNT; warning++) {
-        if (WARNINGS[warning].repeat == WARNING_HOURLY) {
-            hash_set_deinit(&state.said[warning]);
-        }
-    }
+    /* These tell of one event, and the next one harms a table that was repaired. */
+    hash_set_deinit(&state.said[WARN_ZERO_KEY]);
+    hash_set_deinit(&state.said[WARN_UPDATE_WITHOUT_ROW]);
+    hash_set_deinit(&state.said[WARN_REPEATED_EVENTS]);
 }
 
 void warning_say(enum warning warning, uint64_t subject, const char *format, ...)
@@ -91,21 +72,16 @@ void warning_say(enum warning warning, uint64_t subject, const char *format, ...
     int size;
 
     assert(warning < WARNING_COUNT);
-    if (!warning_is_due(warning, subject)) {
+    if (!hash_set_add(&state.said[warning], subject)) {
         return;
     }
-    warning_mute(warning, subject);
     va_start(args, format);
     size = vasprintf(&text, format, args);
     va_end(args);
     if (size < 0) {
-        text = mem_text(WARNINGS[warning].name);
+        text = mem_text(WARNING_NAMES[warning]);
     }
     log_warning("%s", text);
-    if (WARNINGS[warning].metric == WARNING_NO_METRIC) {
-        free(text);
-        return;
-    }
     state.pending = mem_grow(state.pending, state.pending_count + 1, sizeof(*state.pending));
     state.pending[state.pending_count++] = (struct pending_warning){warning, text};
 }

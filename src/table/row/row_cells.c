@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "table/value/cell_fit.h"
 #include "table/def/table_form.h"
+#include "table/row/base64_paths.h"
 #include "table/row/headers.h"
 #include "table/row/jdbc.h"
 #include "table/def/soft_delete.h"
@@ -216,6 +217,9 @@ bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
         break;
     case FROM_SCHEMA:
         text = bytes_of_name(change->schema_name);
+        break;
+    case FROM_BASE64:
+        text = bytes_of_name(base64_paths_of(builder->def, change).text);
         break;
     case FROM_HEADERS:
         text = headers_write(change->record->headers, &cell->room);

@@ -16,6 +16,11 @@
 
 /* ---- the text ---- */
 
+static bool config_has_string_keys(const struct config *config)
+{
+    return config->key_format != NULL && strcmp(config->key_format, FORMAT_STRING) == 0;
+}
+
 static void stored_add_list(struct buffer *text, const char *name, const char *list)
 {
     struct strlist entries = config_mapping_entries(list);
@@ -98,7 +103,7 @@ char *stored_mapping_write(const struct config *config, const char *stored)
     for (int place = 1; stored_row(place) != NULL; place++) {
         stored_add_row(&text, config, stored_row(place));
     }
-    if (config->key_format != NULL && strcmp(config->key_format, FORMAT_STRING) == 0) {
+    if (config_has_string_keys(config)) {
         strbuf_add(&text, STRING_KEYS); /* earlier releases have stored no other format */
     }
     if (stored_mapping_hides_moves(stored) ||
@@ -156,6 +161,7 @@ bool stored_mapping_check_same(const struct config *config, const char *stored, 
 struct moves {
     const struct table_catalog *catalog;
     const struct config *old, *now;
+    bool had_string_keys;
     const struct targets *targets; /* of `now` */
     struct targets *old_targets;
     const char *topic;
@@ -316,6 +322,55 @@ static bool moves_check_rules(const struct moves *moves, struct err *err)
                    def->name, was_appended ? "with" : "without", def->root_name);
 }
 
+/* With key.format = string, a key that is a JSON object or has quotes gets another form. A table
+ * that was filled with that format has such keys whole. In any other table they look like plain
+ * ones, so each row counts. */
+static bool moves_check_key_form(const struct moves *moves, const struct column *column,
+                                 struct err *err)
+{
+    const char *name = moves->def->name;
+    struct column probe = *column;
+    bool may_miss = false;
+    bool ok;
+
+    probe.sql_name =
+        mem_print("nullif(substr(CAST(%s AS text), 1, 1) IN ('{', '\"'), false)", column->sql_name);
+    ok = moves->catalog->has_values(moves->catalog->arg, moves->def,
+                                    moves->had_string_keys ? &probe : column, &may_miss, err);
+    free(probe.sql_name);
+    return ok &&
+           (!may_miss ||
+            err_set(err, ERR_SETTINGS, 0,
+                    "the job has filled %s %s key.format = string. A key that is a JSON object or "
+                    "has quotes would now miss its row. The new format needs an empty table. To "
+                    "keep the rows, set: key.format = %s",
+                    name, moves->had_string_keys ? "with" : "without",
+                    moves->had_string_keys ? FORMAT_STRING : "plain"));
+}
+
+static bool moves_check_keys(const struct moves *moves, struct err *err)
+{
+    const struct table_def *def = moves->def;
+    const enum table_key_setting setting = moves->now->table.key;
+    bool ok = true;
+
+    if (moves->had_string_keys == config_has_string_keys(moves->now) || setting == TABLE_KEY_NONE ||
+        setting == TABLE_KEY_VALUE || moves->now->table.rules == TABLE_RULES_APPEND) {
+        return true;
+    }
+    for (size_t at = 0; at < def->key_count; at++) {
+        const struct table_key *key = &def->keys[at];
+
+        for (size_t i = 0; ok && i < key->count; i++) {
+            const struct column *column = &def->columns[key->columns[i]];
+
+            ok = (column->source != FROM_FIELD && column->source != FROM_KEY) ||
+                 moves_check_key_form(moves, column, err);
+        }
+    }
+    return ok;
+}
+
 /* The topic leaves the filled table `old`. With output.table.match, renaming that table may be
  * wrong for other topics. */
 static bool moves_check_others(const struct moves *moves, const struct target *old,
@@ -363,7 +418,8 @@ static bool moves_check_table(struct moves *moves, const struct target *old,
         ok = moves_check_others(moves, old, now, &is_left, err);
     }
     moves->def = is_left ? old_def : def;
-    ok = ok && (moves->def == NULL || moves_check_rules(moves, err));
+    ok = ok &&
+         (moves->def == NULL || (moves_check_rules(moves, err) && moves_check_keys(moves, err)));
     for (size_t i = 0; ok && moves->def != NULL && i < moves->def->count; i++) {
         ok = moves_check_column(moves, &moves->def->columns[i], err);
     }
@@ -388,22 +444,6 @@ static bool stored_check_exclusion(const struct config *config, const char *name
     free(old);
     free(beginning);
     return ok;
-}
-
-/* Most keys have one form either way, and the catalog can't tell whether all have. */
-static void stored_warn_of_keys(const struct config *config, const char *stored)
-{
-    char *text = stored_mapping_write(config, stored);
-    const bool was_string = strstr(stored, STRING_KEYS) != NULL;
-
-    if (was_string != (strstr(text, STRING_KEYS) != NULL)) {
-        warning_say(WARN_KEY_FORMAT, 0,
-                    "the tables were filled %s key.format = string. A key that is a JSON object or "
-                    "has quotes now gets another form, and misses its old row. If the topics have "
-                    "such keys, take the change back",
-                    was_string ? "with" : "without");
-    }
-    free(text);
 }
 
 bool stored_mapping_check_moves(const struct targets *targets, const char *stored,
@@ -432,6 +472,7 @@ bool stored_mapping_check_moves(const struct targets *targets, const char *store
     struct moves moves = {.catalog = catalog,
                           .old = &old,
                           .now = targets->config,
+                          .had_string_keys = strstr(stored, STRING_KEYS) != NULL,
                           .targets = targets,
                           .old_targets = old_targets};
     bool ok = stored_check_exclusion(moves.now, "output.table.exclude", moves.now->table.exclude,
@@ -453,9 +494,6 @@ bool stored_mapping_check_moves(const struct targets *targets, const char *store
                                     "Stored values would stay behind under their old names. Run "
                                     "the statements above and start again, or take the change back",
                                     err));
-    if (ok) {
-        stored_warn_of_keys(targets->config, stored);
-    }
     strlist_deinit(&moves.statements);
     targets_free(old_targets);
     free(table);

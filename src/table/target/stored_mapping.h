@@ -31,7 +31,8 @@ MUST_CHECK bool stored_mapping_check_same(const struct config *config, const cha
                                           const char *advice, struct err *err);
 
 /* ERR_SETTINGS: the settings move a filled table or column of the targets' topics. The log then has
- * the statements. Or `stored` excludes fields, and the settings don't even have an empty list. */
+ * the statements. Or `stored` excludes fields, and the settings don't even have an empty list. Or
+ * another key.format may miss stored keys. */
 MUST_CHECK bool stored_mapping_check_moves(const struct targets *targets, const char *stored,
                                            const struct table_catalog *catalog, struct err *err);
 

@@ -147,7 +147,6 @@ void targets_free(struct targets *targets)
         field_map_free(targets->topics[i]->map);
         drift_deinit(&targets->topics[i]->drift);
         repeats_reset(&targets->topics[i]->repeats, NULL);
-        event_types_reset(&targets->topics[i]->types, NULL);
         free(targets->topics[i]);
     }
     strlist_deinit(&targets->judged_entries);

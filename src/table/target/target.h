@@ -11,7 +11,6 @@
 #include "table/change/repeats.h"
 #include "table/ddl/alter.h"
 #include "table/ddl/ddl.h"
-#include "table/ddl/event_types.h"
 #include "table/row/row.h"
 #include "table/target/drift.h"
 
@@ -65,7 +64,6 @@ struct topic_target {
     struct field_map *map; /* NULL = there is no mapping */
     struct drift drift;
     struct repeats repeats;
-    struct event_types types;
     bool is_loaded;    /* these three have what the ledger has, unless they have changed since */
     bool is_published; /* oncesink_source has the description in `drift`, too */
 };

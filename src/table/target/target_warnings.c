@@ -12,27 +12,6 @@ enum { SHOWN_MAX = 400 }; /* bytes of names in a message */
 /* It turns off triggers, and also the cascades that a copy of MySQL needs. */
 #define REPLICA_ADVICE "add options=-csession_replication_role%3Dreplica to output.database"
 
-/* A row that is deleted and inserted can't take along what no statement names. */
-static void warnings_excluded(const struct table_def *def, const struct change *change,
-                              const struct row *row)
-{
-    const bool is_anew = row->op == ROW_REPLACE ||
-                         (row->op == ROW_DELETE && change->new_key.json != NULL) ||
-                         (row->op == ROW_MOVE && def->parts[FROM_DELETED] != NULL);
-
-    for (size_t i = 0; is_anew && i < def->count; i++) {
-        struct column *column = &def->columns[i];
-
-        if (field_map_spares(def, i) && column->generation == GENERATED_NEVER) {
-            warning_say(
-                WARN_RESET_COLUMN, column->subject,
-                "%s: an update %s became a new row, with the default in the excluded column "
-                "%s. Keep values of your own in another table",
-                def->name, row->key == NULL ? "without a key" : "of a key", column->name);
-        }
-    }
-}
-
 /* A change event has all fields of its source's table, except those that the connector leaves out.
  * A column with a default may be the table's own. */
 static void warnings_empty(const struct table_def *def, const struct row *row)
@@ -61,7 +40,6 @@ static void warnings_empty(const struct table_def *def, const struct row *row)
 void target_warnings_row(struct target *target, const struct table_settings *settings,
                          const struct change *change, const struct row *row)
 {
-    warnings_excluded(target->def, change, row);
     if (!target->is_headers_told) {
         target->is_headers_told =
             headers_tell_left_out(target->def, settings, change->record->headers);
@@ -79,7 +57,8 @@ void target_warnings_row(struct target *target, const struct table_settings *set
 
 /* ---- cascades ---- */
 
-/* Nothing orders the events of two topics across batches. */
+/* Nothing orders the events of two topics across batches. This is no refusal: unless the source is
+ * PostgreSQL (target_begin.c), the child's topic may lack the deletes that the cascade makes. */
 static void warn_of_cascade(const struct table_def *child, const struct table_def *parent,
                             bool has_mysql)
 {

@@ -7,7 +7,6 @@
 #include "protocol/rows.h"
 #include "table/value/cell_doubt.h"
 #include "table/value/cell_fit.h"
-#include "table/value/cell_warnings.h"
 #include "table/def/table_form.h"
 #include "table/value/logical_type_time.h"
 
@@ -86,12 +85,30 @@ bool cell_is_placeholder(struct bytes text)
            strcmp(text.at, PLACEHOLDER_BASE64) == 0;
 }
 
-static void warn_of_placeholder(const struct table_def *def, struct column *column)
+void cell_warn_of_placeholder(const struct table_def *def, const struct column *column)
 {
     warning_say(WARN_PLACEHOLDER, column->subject,
-                "%s: the column %s gets Debezium's placeholder for a large value, as each record "
-                "is a new row. For the value itself, set " CELL_WHOLE_ROWS " in the source",
+                "%s: the column %s gets Debezium's placeholder for a large value in a new row. For "
+                "the value itself, set " CELL_WHOLE_ROWS " in the source",
                 def->name, column->name);
+}
+
+/* For a cell that has a field of bytes. MySQL's uuid_to_bin(x, 1) moves the digit with a UUID's
+ * version, 1, to the front, and no event tells of that. */
+static void cell_warn_of_uuid(const struct table_def *def, const struct column *column,
+                              const struct cell *cell)
+{
+    enum { UUID_DIGITS = 32, VERSION_AT = 12, VARIANT_AT = 16 };
+    const char *text = cell->text.at;
+
+    if (column->kind == COLUMN_UUID && cell->text.size == UUID_DIGITS && text[0] == '1' &&
+        strchr("89ab", text[VARIANT_AT]) != NULL && strchr("12345678", text[VERSION_AT]) == NULL) {
+        warning_say(WARN_SWAPPED_UUID, column->subject,
+                    "%s: the column %s gets 16 bytes that look like a UUID with swapped parts, as "
+                    "of uuid_to_bin(..., 1). They are stored in this order, so the application "
+                    "may know another UUID. If so, make the column bytea, and convert it later",
+                    def->name, column->name);
+    }
 }
 
 /* ---- SQLite's types ---- */
@@ -363,7 +380,7 @@ static OUT_OF_LINE const char *cell_convert(struct cell_reading reading, struct 
             cell->kind = CELL_UNAVAILABLE;
             return NULL;
         }
-        warn_of_placeholder(rules->def, column);
+        cell_warn_of_placeholder(rules->def, column);
         type = NULL;
         may_doubt = false;
     }

@@ -94,6 +94,9 @@ void cell_take_scalar(struct cell *cell, struct yyjson_val *json);
  * follow the text. */
 bool cell_is_placeholder(struct bytes text);
 
+/* Warns, once for the column, that a new row has got the placeholder itself. */
+void cell_warn_of_placeholder(const struct table_def *def, const struct column *column);
+
 void cell_fill_integer(struct cell *cell, int64_t number);
 
 /* True: the text is a whole number that fits an int64; 7.0 counts too. A zero byte must follow the

@@ -92,15 +92,6 @@ static const char *doubt_unit(const struct cell_reading *reading, struct bytes n
         "timestamp-micros");
 }
 
-/* As 04.03.2026 or 3/4/26, which PostgreSQL reads by its DateStyle. */
-static bool text_begins_with_day_or_month(const char *text)
-{
-    const size_t size = strspn(text, DIGITS);
-
-    return size >= 1 && size <= 2 && text[size] != '\0' && strchr("./- ", text[size]) != NULL &&
-           isdigit((unsigned char)text[size + 1]);
-}
-
 static bool text_depends_on_today(const char *text)
 {
     static const char *const WORDS[] = {"now", "today", "tomorrow", "yesterday"};
@@ -139,28 +130,14 @@ static const char *doubt_offset(const struct cell_reading *reading, struct bytes
 
 static const char *doubt_time_text(const struct cell_reading *reading, struct bytes text)
 {
-    const struct table_settings *settings = reading->rules->settings;
     const enum column_kind kind = reading->column->kind;
-    const char *begin = text.at + strspn(text.at, " \t");
+    const char *doubt;
 
-    if (text_depends_on_today(begin)) {
+    if (text_depends_on_today(text.at + strspn(text.at, " \t"))) {
         return "a word such as now or today, which would mean the time of writing";
     }
-    if (kind == COLUMN_TIME || kind == COLUMN_INTERVAL) {
-        return NULL;
-    }
-    if (!settings->names_date_style && text_begins_with_day_or_month(begin)) {
-        return "the day or the month may come first. For the day (else MDY), add to "
-               "output.database: options=-cDateStyle%3DDMY";
-    }
-    if (coerce_lacks_zone(reading->rules->def, kind, text)) {
-        if (!settings->names_time_zone) {
-            return "a time without a zone, and the server isn't on UTC. For UTC (else the zone's "
-                   "name), add to output.database: options=-cTimeZone%3DUTC";
-        }
-        warning_mute(WARN_MISSING_ZONE, reading->column->subject); /* it is for rows of SQL */
-    }
-    return kind == COLUMN_TIMESTAMP ? doubt_offset(reading, text) : NULL;
+    doubt = coerce_doubt_time(reading->rules->def, reading->rules->settings, kind, text);
+    return doubt == NULL && kind == COLUMN_TIMESTAMP ? doubt_offset(reading, text) : doubt;
 }
 
 /* ---- a value that PostgreSQL parses ---- */

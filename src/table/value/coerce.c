@@ -1,5 +1,7 @@
 #include "table/value/coerce.h"
 
+#include "base/count.h"
+#include "config/config.h"
 #include "formats/json_time.h"
 #include "formats/json_writer.h"
 #include "protocol/rows.h"
@@ -12,6 +14,13 @@
 #define PUT(out, literal) buffer_put(out, literal, sizeof(literal) - 1)
 
 enum { LIST_DEPTH_MAX = 6 }; /* PostgreSQL's arrays have no more dimensions */
+
+/* Why a time has two readings. coerce_value puts the reason in the time's place. */
+static const char NO_UNIT[] = "a number without a unit. Convert it to a time in your SQL";
+static const char NO_ORDER[] = "the day or the month may come first. For the day (else MDY), add "
+                               "to output.database: options=-cDateStyle%3DDMY";
+static const char NO_ZONE[] = "a time without a zone, and the server isn't on UTC. For UTC (else "
+                              "the zone's name), add to output.database: options=-cTimeZone%3DUTC";
 
 /* A value on its way to a column. */
 struct coercion {
@@ -76,7 +85,7 @@ bool coerce_lacks_unit(enum column_kind kind, struct bytes value, bool is_text)
            ((digits >= 8 && digits <= 10) || digits >= 14);
 }
 
-bool coerce_lacks_zone(const struct table_def *def, enum column_kind kind, struct bytes text)
+static bool time_lacks_zone(const struct table_def *def, enum column_kind kind, struct bytes text)
 {
     const char *end = text.at + text.size;
 
@@ -92,25 +101,63 @@ bool coerce_lacks_zone(const struct table_def *def, enum column_kind kind, struc
            (!rows_looks_like_number(text) || digits_are_a_day(text.size));
 }
 
+/* As 04.03.2026 or 3/4/26, which PostgreSQL reads by its DateStyle. */
+static bool time_begins_with_day_or_month(struct bytes text)
+{
+    const int64_t size = text.size > 1 && isdigit((unsigned char)text.at[1]) ? 2 : 1;
+
+    return text.size > size + 1 && isdigit((unsigned char)text.at[0]) &&
+           memchr("./- ", text.at[size], 4) != NULL && isdigit((unsigned char)text.at[size + 1]);
+}
+
+const char *coerce_doubt_time(const struct table_def *def, const struct table_settings *settings,
+                              enum column_kind kind, struct bytes text)
+{
+    while (text.size > 0 && isblank((unsigned char)text.at[0])) {
+        text = (struct bytes){.at = text.at + 1, .size = text.size - 1};
+    }
+    if (kind == COLUMN_TIME || kind == COLUMN_INTERVAL) {
+        return NULL;
+    }
+    if (!settings->names_date_style && time_begins_with_day_or_month(text)) {
+        return NO_ORDER;
+    }
+    if (!settings->names_time_zone && time_lacks_zone(def, kind, text)) {
+        return NO_ZONE;
+    }
+    return NULL;
+}
+
+const char *coerce_doubt_in(struct bytes value)
+{
+    static const char *const DOUBTS[] = {NO_UNIT, NO_ORDER, NO_ZONE};
+
+    for (size_t i = 0; value.size > 0 && i < COUNT(DOUBTS); i++) {
+        if (memmem(value.at, (size_t)value.size, DOUBTS[i], strlen(DOUBTS[i])) != NULL) {
+            return DOUBTS[i];
+        }
+    }
+    return NULL;
+}
+
 static struct bytes convert_time(const struct coercion *coercion, struct buffer *room)
 {
     const enum column_kind kind = coercion->column->kind;
     const struct bytes value = coercion->value;
     const struct bytes number = without_zero_fraction(value);
     const int64_t digits = number.size - (number.size > 0 && number.at[0] == '-' ? 1 : 0);
+    const struct table_settings *settings = coercion->def->postgres.settings;
+    const char *doubt = NULL;
     int64_t ms = 0;
     int64_t rest;
 
     if (coerce_lacks_unit(kind, value, coercion->is_text)) {
-        buffer_put(room, value.at, (size_t)value.size);
-        PUT(room, " (unit unknown)");
-        return room_bytes(room);
+        doubt = NO_UNIT;
+    } else if (settings != NULL && (coercion->is_text || !rows_looks_like_number(value))) {
+        doubt = coerce_doubt_time(coercion->def, settings, kind, value);
     }
-    if (!rows_looks_like_number(value) && coerce_lacks_zone(coercion->def, kind, value)) {
-        warning_say(WARN_MISSING_ZONE, coercion->column->subject,
-                    "%s: the column %s gets a time which has no zone, so PostgreSQL takes it for "
-                    "its own local time. For UTC, add options=-cTimeZone%%3DUTC to output.database",
-                    coercion->def->name, coercion->column->name);
+    if (doubt != NULL) {
+        return (struct bytes){.at = doubt, .size = (int64_t)strlen(doubt)};
     }
     if (kind == COLUMN_TIME || kind == COLUMN_INTERVAL) {
         return value;

@@ -26,17 +26,22 @@ bool coerce_keeps(const struct column *column, struct bytes value);
 /* True: the value is a number for a column of times, and may be in several units. */
 bool coerce_lacks_unit(enum column_kind kind, struct bytes value, bool is_text);
 
-/* True: PostgreSQL would take the text for its own local time, which isn't UTC. */
-bool coerce_lacks_zone(const struct table_def *def, enum column_kind kind, struct bytes text);
+/* For a text in a column of dates or timestamps. Not NULL: the server's own settings would choose
+ * one of its readings. The answer ends with the option for output.database. */
+const char *coerce_doubt_time(const struct table_def *def, const struct table_settings *settings,
+                              enum column_kind kind, struct bytes text);
 
 /* True: a bytea gets the bytes that the value has in base64. */
 bool coerce_is_base64(struct bytes value);
 
 /* Returns `value`, or its converted form, which may be in `room`. A value that can't be converted
  * is returned unchanged, for PostgreSQL to accept or refuse. `is_text`: the value was a string,
- * even if it looks like a number. A number that coerce_lacks_unit, as the user's SQL may give one,
- * becomes a text that PostgreSQL refuses. One that coerce_lacks_zone gets a warning. */
+ * even if it looks like a number. The user's SQL may give a time with two readings. That becomes a text
+ * which PostgreSQL refuses. */
 struct bytes coerce_value(const struct table_def *def, struct column *column, struct bytes value,
                           bool is_text, struct buffer *room);
+
+/* Of what coerce_value has returned: why PostgreSQL must refuse it; NULL = it needn't. */
+const char *coerce_doubt_in(struct bytes value);
 
 #endif

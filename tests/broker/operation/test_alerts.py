@@ -27,7 +27,7 @@ def test_a_restart_is_no_alert_but_a_failure_and_a_first_warning_are(tmp_path):
         "interval": "1m",
         "input_series": [
             {"series": 'oncesink_up{job_name="orders"}', "values": "1 0 1 1 0 0 0"},
-            {"series": 'oncesink_table_warnings_total{job_name="orders",kind="trigger"}', "values": "_ _ _ 1 1 1 1"}],
-        "promql_expr_test": [firing(1), firing(2), firing(3, "OncesinkFirstTableWarning"),
-                             firing(6, "OncesinkFirstTableWarning", "OncesinkFailed")]}]}))
+            {"series": 'oncesink_copy_warnings_total{job_name="orders",kind="cascade"}', "values": "_ _ _ 1 1 1 1"}],
+        "promql_expr_test": [firing(1), firing(2), firing(3, "OncesinkFirstCopyWarning"),
+                             firing(6, "OncesinkFirstCopyWarning", "OncesinkFailed")]}]}))
     promtool("test", "rules", tmp_path / "cases.yml")

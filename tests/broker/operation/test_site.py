@@ -86,7 +86,7 @@ def browser(tmp_path):
 
 @pytest.mark.parametrize("message, fix", [
     ("the ledger is stale", "reconcile"),
-    ("2027-01-01T03:01:13.730Z warning: orders: the column body gets Debezium's placeholder for a large value, as each record is a new row",
+    ("2027-01-01T03:01:13.730Z warning: orders: the column body gets Debezium's placeholder for a large value in a new row",
      "REPLICA IDENTITY FULL"),
     ("orders.db: its WAL has grown to 900 MiB", "End long reads")])
 def test_a_search_for_a_message_finds_its_fix(address, browser, message, fix):

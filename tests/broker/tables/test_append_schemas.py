@@ -274,26 +274,24 @@ def draw_events(draw, confluent, types, forms, run):
     return events
 
 
-def is_excused(line, one, other, warnings):
-    """May two events give equal rows? Each difference needs the manual, or a warning that names the field."""
+def is_excused(line, one, other):
+    """May two events give equal rows? Each difference needs the manual."""
     def is_told(field, *pair):
-        if not line.database and field in one.kinds and field in other.kinds and set(pair) in ({"true", 1}, {"false", 0}):
-            return True         # "With a schema, true and false come back as 1 and 0."
-        inside = {meant[-1] if isinstance(meant, tuple) else meant for meant in pair}
-        return inside == {b"ABC", b"QUJD"} and having("has bytes in one version", having(f"the field {field} of ", warnings))
+        # "With a schema, true and false come back as 1 and 0."
+        return not line.database and field in one.kinds and field in other.kinds and set(pair) in ({"true", 1}, {"false", 0})
 
     differences = [(field, one.fields.get(field), other.fields.get(field)) for field in one.fields | other.fields
                    if one.fields.get(field) != other.fields.get(field)]
     return one.name == other.name and all(is_told(*each) for each in differences)
 
 
-def faults_of_equal_rows(line, events, rows, warnings):
+def faults_of_equal_rows(line, events, rows):
     groups = collections.defaultdict(dict)
     for event, row in zip(events, rows, strict=True):
         cells = tuple((name, cell) for name, cell in row.items() if name not in ("kafka_offset", "kafka_timestamp"))
         groups[repr(cells) if line.database else cells][repr((event.name, event.fields))] = event
     return [f"equal rows: {one.name} {one.fields}, and {other.name} {other.fields}" for group in groups.values()
-            for one, other in itertools.combinations(group.values(), 2) if not is_excused(line, one, other, warnings)]
+            for one, other in itertools.combinations(group.values(), 2) if not is_excused(line, one, other)]
 
 
 def is_number(cell, number):
@@ -329,7 +327,7 @@ def test_random_events_that_differ_give_different_rows(line, forms, lives, alike
     seed = new_seed()
     print(f"ONCESINK_SEED={seed}")
     draw = random.Random(f"{seed} {forms} {turn}")
-    types, events, warnings, faults = draw_types(draw, lives, alike_lives), [], [], []
+    types, events, faults = draw_types(draw, lives, alike_lives), [], []
     for run, size in enumerate(draw.sample([draw.randint(5, 9), draw.randint(20, 60), 1000], 3)):
         new = draw_events(draw, line.confluent, types, forms, run)
         line.send(*((None, event.data) for event in new))
@@ -337,8 +335,8 @@ def test_random_events_that_differ_give_different_rows(line, forms, lives, alike
         rows = line.rows()
         assert len(rows) == len(events) + len(new)
         faults += faults_of_columns(new, rows[len(events):], said)
-        events, warnings = events + new, warnings + said
-    faults += faults_of_equal_rows(line, events, rows, warnings)
+        events += new
+    faults += faults_of_equal_rows(line, events, rows)
     assert not faults, "\n".join(dict.fromkeys(faults))
     needs_raw = [row["kafka_raw"] is not None for row in rows]
     print(f"{needs_raw.count(True)} of {len(rows)} rows need kafka_raw")
@@ -513,23 +511,16 @@ def test_the_manual_has_the_way_out_if_a_view_stops_the_printed_statement(line):
     assert line.column("price") == [7, None] and "oncesink_new" not in line.rows()[0]
 
 
-def test_a_string_that_becomes_bytes_inside_json_is_told_once(line):
+def test_a_row_tells_which_strings_inside_its_json_are_bytes(line):
     """The field `note` has a column of its own, which shows its bytes."""
-    for kind, value, count in ("string", "QUJD", 0), ("bytes", {"$bytes": "414243"}, 1), ("string", "QUJD", 0):
-        line.write(avro(record("shop.Sale", note=kind, box=record("Box", a=kind))), {"note": value, "box": {"a": value}})
-        said = line.append()
-        assert len(said) == len(having("offset 1", having("the field box of shop.Sale has bytes in one version", said))) == count
-
-
-def test_a_union_is_judged_by_the_fields_in_its_branches(line):
-    def card(kind):
-        return record("Card", s=kind, h="bytes")
-
-    cash, token = record("Cash", c="long"), record("Token", t="bytes")
-    for branches, count in ([cash, "long"], 0), ([cash, token], 0), ([cash, card("string")], 0), ([cash, card("bytes")], 1):
-        line.write(avro(record("shop.Sale", pay=branches)), {"pay": branch("shop.Cash", {"c": 1})})
-        said = line.append()
-        assert len(said) == len(having("the field pay of shop.Sale has bytes in one version", said)) == count
+    abc = {"$bytes": "414243"}
+    line.write(avro(record("shop.Sale", note="bytes", box=record("Box", a="string"))), {"note": abc, "box": {"a": "QUJD"}})
+    assert line.append() == [] and "kafka_base64" not in line.rows()[0]
+    for kind, value in ("bytes", abc), ("string", "QUJD"):
+        line.write(avro(record("shop.Sale", box=record("Box", a=kind, all=array(kind)))), {"box": {"a": value, "all": [value]}})
+    line.write(avro(record("shop.Sale", pay=[record("Cash", c="long"), record("Card", s="bytes")])), {"pay": branch("shop.Card", {"s": abc})})
+    assert line.append() == []
+    assert line.column("kafka_base64") == [None, "$.box.a, $.box.all[*]", None, "$.pay.s"]
 
 
 @pytest.mark.parametrize("first, value, later", [

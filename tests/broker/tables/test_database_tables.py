@@ -450,14 +450,19 @@ def test_sql_with_deletes_is_checked_and_upserts_only_its_columns(new_case, data
     assert database.rows("SELECT * FROM t") == [(1, 0, "Oslo", 5)]
 
 
-def test_a_time_from_sql_without_a_zone_is_warned_of_once(new_case, database):
-    database.run(f"""ALTER DATABASE "{database.name}" SET TimeZone = 'Europe/Berlin'; CREATE TABLE t (at timestamptz)""")
-    case = new_case({"in": 1}, sql="INSERT INTO db.t (at) SELECT datetime(value, 'unixepoch') FROM batch;",
-                    **{"output.database": database.address, "output.create.topics": "true", "batch.max.records": 1})
-    case.feed((None, "7200"), (None, "7200"))
+def test_a_time_from_sql_with_two_readings_is_refused_until_the_option_is_pasted(new_case, database):
+    database.run(f"""ALTER DATABASE "{database.name}" SET TimeZone = 'Europe/Berlin'; CREATE TABLE t (at timestamptz, days date[])""")
+    case = new_case({"in": 1}, sql="INSERT INTO db.t (at, days) SELECT datetime(key, 'unixepoch'), json_array(value) FROM batch;",
+                    **{"output.database": database.address, "output.create.topics": "true"})
+    case.feed(("7200", "04.03.2026"))
+    options = []
+    for column in "at", "days":
+        case.until_end(77)
+        assert database.rows("SELECT * FROM t") == []
+        options.append(re.findall(rf"\(column {column}: .* add to output.database: options=([-%\w]+)", case.service.log())[-1])
+        case.service.settings["output.database"] = f"{database.address}?options={'%20'.join(options)}"
     case.until_end()
-    assert database.rows("SELECT * FROM t") == [("1970-01-01T01:00:00+00:00",)] * 2
-    assert case.service.log().count("the column at gets a time which has no zone") == 1
+    assert database.rows("SELECT extract(epoch FROM at)::int, days::text FROM t") == [(7200, "{2026-03-04}")]
 
 
 def test_batches_add_nothing_to_the_catalog(new_copy_job, database):

@@ -2,11 +2,11 @@
 
 import base64
 import dataclasses
+import re
 import subprocess
 
 import pytest
 
-from recover import follow
 from registry import Registry
 from service import program
 
@@ -96,13 +96,10 @@ def test_a_job_can_change_to_these_rules_and_its_sequence_fills_only_the_gaps(ne
     assert rows(database) == "(1,a) (102,) (103,) (2,)"
 
 
-def test_a_staged_row_keeps_its_rules_until_it_is_retried(new_job, database):
+def test_a_refused_batch_follows_the_corrected_rules(new_job, database):
     job = new_job("id int NOT NULL, city text, __deleted text", MARKS, HISTORY)
     job.until_end(77)
-    job.service.settings |= JDBC | {"on.bad.record": "keep"}
-    job.until_end()
-    assert rows(database) == "(1,Oslo,false)"
-    follow(job.service, "retry")
+    job.service.settings |= JDBC
     job.until_end()
     assert rows(database) == RULES["history"].of_sink
 
@@ -152,13 +149,18 @@ def test_only_another_table_is_told_of_not_another_way_to_name_it(new_job):
     assert "moves no earlier rows" in job.service.log()
 
 
-def test_a_change_of_string_keys_is_noticed(new_job):
-    job = new_job("id text PRIMARY KEY, n int", UPSERTS, [("a", {"n": 5})])
+@pytest.mark.parametrize("key, first, then, stops", [
+    ("a", "plain", "string", True), ("a", "string", "plain", False), ({"id": "a"}, "string", "plain", True)])
+def test_another_format_of_keys_stops_if_it_may_miss_a_row(new_job, database, key, first, then, stops):
+    job = new_job("id text PRIMARY KEY, n int", UPSERTS | {"key.format": first}, [(key, {"n": 5})])
     job.until_end()
-    for form, word in ("string", "without"), ("plain", "with"):
-        job.service.settings["key.format"] = form
-        job.until_end()
-        assert f"filled {word} key.format = string" in job.service.log()
+    job.feed((key, {"n": 6}))
+    job.service.settings["key.format"] = then
+    if stops:
+        job.until_end(78)
+        job.service.settings["key.format"] = re.search(r"To keep the rows, set: key.format = (\w+)", job.service.log())[1]
+    job.until_end()
+    assert database.rows("SELECT n FROM t") == [(6,)]
 
 
 @pytest.mark.parametrize("columns, settings, wanted", [

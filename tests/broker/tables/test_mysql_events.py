@@ -144,33 +144,22 @@ def test_times_from_postgres_stay_as_they_come(new_case):
     case.feed(reading("00.120", None, 1, connector="postgresql"))
     case.until_end()
     assert case.rows("SELECT at FROM t") == [("2026-01-01T10:00:00.120Z",)]
-    assert "another spelling" not in case.service.log()
 
 
-@pytest.mark.parametrize("count", [0, 1, 1000])
-def test_a_table_without_the_mark_keeps_its_form_whatever_rows_it_has(new_case, count):
+@pytest.mark.parametrize("has_schemas", [True, False])
+def test_a_table_without_the_mark_keeps_its_keys_and_each_spelling_finds_them(new_case, has_schemas):
+    """Two changes of one new key come in one batch. The key 00.102 is only similar."""
     case = new_case({"in": 1}, **{**COPY, "output.create.tables": "true"})
     case.until_end()
-    rows = [(f"2026-01-01T10:00:00.{i:05}1Z", 0) for i in range(count)]
-    key, update = reading("30.120", 1, 7)
     with contextlib.closing(sqlite3.connect(case.service.ledger)) as ledger, ledger:
         ledger.execute("CREATE TABLE t (at TEXT PRIMARY KEY, n INTEGER) STRICT")
-        ledger.executemany("INSERT INTO t VALUES (?, ?)", [*rows, (key["at"], 1)] if count > 1 else rows)
-    case.feed((key, update))
+        ledger.executemany("INSERT INTO t VALUES (?, 0)", [(f"2026-01-01T10:00:{seconds}Z",) for seconds in ("00.102", "00.12", "01.500", "02")])
+    events = [reading("00.120", 0, 1), reading("01.5", None, 2), reading("02.000000", 0, None), reading("03.4", None, 3),
+              reading("03.400", 3, 4), reading("04.100", None, 5)]
+    case.feed(*((key, value if has_schemas else value["payload"]) for key, value in events))
     case.until_end()
-    assert case.rows("SELECT * FROM t WHERE n > 0") == [(key["at"], 7)]
-    assert "another spelling" in case.service.log()
-
-
-def test_a_table_from_events_without_schemas_keeps_its_form_and_warns(new_case):
-    case = new_case({"in": 1}, **{**COPY, "output.create.tables": "true"})
-    key, value = reading("00.120", None, 1)
-    case.feed((key, value["payload"]))
-    case.until_end()
-    case.feed(reading("00.120", 1, 7))
-    case.until_end()
-    assert case.rows("SELECT * FROM t") == [(key["at"], 7)]
-    assert "another spelling" in case.service.log()
+    assert case.rows("SELECT substr(at, 18), n FROM t ORDER BY n") == [("00.102Z", 0), ("00.12Z", 1), ("01.500Z", 2), ("03.4Z", 4), ("04.100Z", 5)]
+    assert case.rows("SELECT text FROM oncesink_event WHERE warning NOT NULL") == []
 
 
 def test_a_time_in_another_unit_than_its_column_tells_needs_an_entry(new_job):
