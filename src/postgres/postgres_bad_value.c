@@ -15,8 +15,8 @@ static bool writer_name_column(struct postgres_writer *writer, size_t culprit, s
 }
 
 /* PostgreSQL doesn't say which column's value is invalid, and some types report that with the
- * SQLSTATE of another error. So each value is tried by itself. If one fails, `err` names its column and is
- * ERR_CONTENT. False: the values couldn't be tried. */
+ * SQLSTATE of another error. So each value is tried by itself. If one fails, `err` names its
+ * column and is ERR_CONTENT. False: the values couldn't be tried. */
 static bool writer_find_column(struct postgres_writer *writer, struct bytes line, struct err *err)
 {
     struct buffer array = {0};

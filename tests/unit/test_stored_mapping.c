@@ -165,6 +165,7 @@ static void a_lost_exclusion_is_refused_and_another_key_format_warns(void **stat
     const struct config *excluding = MAPPING(.exclude = TEXT("card"));
     struct config *strings = DEFAULTS;
     struct config *none = DEFAULTS;
+    char list[ERR_TEXT_MAX] = {0};
 
     (void)state;
     strings->key_format = TEXT("string");
@@ -172,6 +173,8 @@ static void a_lost_exclusion_is_refused_and_another_key_format_warns(void **stat
     none->given = mem_array(CONFIG_ROW_COUNT, sizeof(*none->given));
     assert_false(may_change(excluding, none, ORDERS("a"), "output.table.exclude = card"));
     assert_false(may_change(MAPPING(.include = TEXT("a")), none, ORDERS("a"), "include = a"));
+    memset(list, 'y', sizeof(list) - 1);
+    assert_false(may_change(MAPPING(.exclude = list), none, ORDERS("a"), "set it as before"));
     config_row_given(none, config_row("output.table.exclude"))->origin = TEXT("-X");
     assert_true(may_change(excluding, none, ORDERS("a"), NULL));
     free(none->given);

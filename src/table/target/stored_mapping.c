@@ -435,11 +435,16 @@ static bool stored_check_exclusion(const struct config *config, const char *name
 {
     char *beginning = mem_print("%s = ", name);
     char *old = stored_value(stored, beginning);
-    bool ok = old == NULL || list != NULL || config_row_is_set(config, name) ||
-              err_set(err, ERR_SETTINGS, 0,
-                      "the job has left fields out so far, but %s isn't set now. If the tables may "
-                      "get all fields, give that setting an empty value. Otherwise set %s%s",
-                      name, beginning, old);
+    /* A list that is cut off would let fields in. */
+    const bool is_long = old != NULL && strlen(old) > ERR_TEXT_MAX / 2;
+    bool ok =
+        old == NULL || list != NULL || config_row_is_set(config, name) ||
+        err_set(err, ERR_SETTINGS, 0,
+                "the job has left fields out so far, but %s isn't set now. If the tables may "
+                "get all fields, give that setting an empty value. Otherwise set %s%s",
+                name,
+                is_long ? "it as before. The ledger's oncesink_state has the list" : beginning,
+                is_long ? "" : old);
 
     free(old);
     free(beginning);

@@ -168,7 +168,7 @@ void unplaced_fields_deinit(struct unplaced_fields *fields);
 void target_warnings_row(struct target *target, const struct table_settings *settings,
                          const struct change *change, const struct row *row);
 
-/* After a run that has succeeded, since the advice depends on the source that the events have told. */
+/* After a run that has succeeded, since the advice depends on the events' source. */
 void targets_warn_of_cascades(struct targets *targets);
 
 /* ---- target_entries.c ---- */
