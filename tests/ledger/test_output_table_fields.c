@@ -54,6 +54,10 @@ static void a_column_of_nearly_the_name_gets_a_rename_that_works(void **state)
          .refused = "set: output.table.rename = t.shopId:shop_id");
     PLAY("(a, shop_id)", .settings.rename = "t.shopId:shop_id", .records = {"- {'a':1,'shopId':2}"},
          .rows = "1|2");
+    PLAY("(a, shop_id)", .settings.include = "a, shopId", .records = {"- {'a':1,'shopId':2}"},
+         .rows = "", .refused = "set: output.table.rename = t.shopId:shop_id");
+    PLAY("(a, shop_id)", .settings = {.include = "a, shopId", .rename = "t.shopId:shop_id"},
+         .records = {"- {'a':1,'shopId':2}"}, .rows = "1|2");
 }
 
 static void a_long_list_is_added_to_and_never_cut_off(void **state)

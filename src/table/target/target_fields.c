@@ -74,13 +74,16 @@ static bool name_fits_entry(yyjson_val *name)
            strstr(text, "$.") == NULL;
 }
 
-/* A column that has nearly the field's name, and no field of its own; NULL = there is none. */
+/* A column that has nearly the field's name, and no field of its own; NULL = there is none.
+ * output.table.include spares each column that it doesn't lead to, also the one that is meant. */
 static const struct column *column_meant_for(const struct table_def *def, const char *field)
 {
     for (size_t i = 0; i < def->count; i++) {
         const struct column *column = &def->columns[i];
+        const bool is_excluded =
+            field_map_spares(def, i) && def->map->config->table.include == NULL;
 
-        if (!column->has_field && column->source == FROM_FIELD && !field_map_spares(def, i) &&
+        if (!column->has_field && column->source == FROM_FIELD && !is_excluded &&
             column->generation != GENERATED_STORED &&
             near_miss_names(column->name, field_map_column_name(def->map, field))) {
             return column;
