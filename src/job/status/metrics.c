@@ -4,6 +4,7 @@
  * What can go wrong is only the writing: no permission, no room. */
 #include "job/status/metrics.h"
 
+#include "base/clamp.h"
 #include "base/count.h"
 #include "base/mem.h"
 
@@ -212,92 +213,55 @@ static void print_events(FILE *out, const struct metrics *metrics)
     }
 }
 
-static int64_t next_offset(const struct ledger_input *input)
-{
-    return input->next_offset;
-}
-
-static int64_t end_offset(const struct ledger_input *input)
-{
-    return input->end_offset;
-}
-
-static int64_t lag(const struct ledger_input *input)
-{
-    int64_t behind = input->end_offset - input->next_offset;
-
-    if (input->end_offset < 0) {
-        return -1;
-    }
-    return behind > 0 ? behind : 0;
-}
-
 static void print_partitions(FILE *out, const struct metrics *metrics)
 {
     static const struct {
-        const char *name;
-        const char *help;
-        int64_t (*value)(const struct ledger_input *input); /* −1 = unknown */
+        const char *name, *help;
     } PARTITION[] = {
-        {"input_next_offset", "The next offset to settle, by input partition.", next_offset},
-        {"input_end_offset", "Where the input partition ended when it was last looked at.",
-         end_offset},
-        {"input_lag", "Offsets from the next one to the end last seen.", lag},
+        {"input_next_offset", "The next offset to settle, by input partition."},
+        {"input_end_offset", "Where the input partition ended when it was last looked at."},
+        {"input_lag", "Offsets from the next one to the end last seen."},
     };
 
     for (size_t i = 0; i < COUNT(PARTITION); i++) {
         print_family(out, PARTITION[i].name, GAUGE, PARTITION[i].help);
         for (size_t p = 0; p < metrics->input_count; p++) {
             const struct ledger_input *input = &metrics->inputs[p];
+            const int64_t lag = clamp(input->end_offset - input->next_offset, 0, INT64_MAX);
+            const int64_t values[] = {input->next_offset, input->end_offset,
+                                      input->end_offset < 0 ? -1 : lag};
 
-            if (PARTITION[i].value(input) < 0) {
-                continue;
+            if (values[i] >= 0) { /* else it is unknown */
+                print_sample(out, metrics, PARTITION[i].name, "topic", input->topic);
+                fprintf(out, ",partition=\"%d\"} %" PRId64 "\n", (int)input->partition, values[i]);
             }
-            print_sample(out, metrics, PARTITION[i].name, "topic", input->topic);
-            fprintf(out, ",partition=\"%d\"} %" PRId64 "\n", (int)input->partition,
-                    PARTITION[i].value(input));
         }
     }
-}
-
-static int64_t lag_ms(const struct ledger_age *age, int64_t now_ms)
-{
-    if (age->since_ms <= 0) {
-        return age->since_ms;
-    }
-    return now_ms > age->since_ms ? now_ms - age->since_ms : 0;
-}
-
-static int64_t source_ms(const struct ledger_age *age, int64_t now_ms)
-{
-    (void)now_ms;
-    return age->source_ms > 0 ? age->source_ms : -1;
 }
 
 static void print_ages(FILE *out, const struct metrics *metrics)
 {
     static const struct {
-        const char *name;
-        const char *help;
-        int64_t (*value_ms)(const struct ledger_age *age, int64_t now_ms); /* −1 = unknown */
+        const char *name, *help;
     } AGES[] = {
         {"input_lag_seconds",
-         "Age of the oldest record that isn't delivered, 0 when there is none.", lag_ms},
+         "Age of the oldest record that isn't delivered, 0 when there is none."},
         {"input_source_timestamp_seconds",
-         "source.ts_ms of the newest change event that this process has applied, Unix time.",
-         source_ms},
+         "source.ts_ms of the newest change event that this process has applied, Unix time."},
     };
 
     for (size_t i = 0; metrics->ages != NULL && i < COUNT(AGES); i++) {
         print_family(out, AGES[i].name, GAUGE, AGES[i].help);
         for (size_t p = 0; p < metrics->input_count; p++) {
             const struct ledger_age *age = &metrics->ages[p];
-            int64_t value_ms = AGES[i].value_ms(age, metrics->wall_ms);
+            const int64_t lag_ms = clamp(metrics->wall_ms - age->since_ms, 0, INT64_MAX);
+            const int64_t values_ms[] = {age->since_ms <= 0 ? age->since_ms : lag_ms,
+                                         age->source_ms > 0 ? age->source_ms : -1};
 
-            if (value_ms >= 0) {
+            if (values_ms[i] >= 0) { /* else it is unknown */
                 print_sample(out, metrics, AGES[i].name, "topic", age->topic);
                 fprintf(out, ",partition=\"%d\"", (int)age->partition);
-                print_seconds(out, value_ms);
+                print_seconds(out, values_ms[i]);
             }
         }
     }
@@ -343,27 +307,13 @@ static char *temporary_name(const char *path)
     return mem_print("%s.tmp", path);
 }
 
-static bool write_all(int fd, const char *text)
-{
-    for (size_t left = strlen(text); left > 0;) {
-        ssize_t written = write(fd, text, left);
-
-        if (written < 0 && errno != EINTR) {
-            return false;
-        }
-        text += written > 0 ? written : 0;
-        left -= written > 0 ? (size_t)written : 0;
-    }
-    return true;
-}
-
 bool metrics_write(const char *path, const char *text, struct err *err)
 {
     char *temporary = temporary_name(path);
     int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0644);
     /* Readable for the collector's user, whatever the umask: there is no secret in it. */
-    bool ok =
-        fd >= 0 && write_all(fd, text) && fchmod(fd, 0644) == 0 && rename(temporary, path) == 0;
+    bool ok = fd >= 0 && dprintf(fd, "%s", text) >= 0 && fchmod(fd, 0644) == 0 &&
+              rename(temporary, path) == 0;
 
     if (!ok) {
         err_set(err, ERR_FAILED, errno, "metrics.file %s can't be written: %s", path,

@@ -111,18 +111,9 @@ static int64_t sign_every_ms(const struct sd_notify *notify)
     return notify->watchdog_ms > 0 && every_ms < SIGN_MS_MAX ? every_ms : SIGN_MS_MAX;
 }
 
-static const char *phase_text(const struct sd_notify *notify)
-{
-    switch (notify->phase) {
-    case SD_NOTIFY_STARTING:
-        return "";
-    case SD_NOTIFY_RUNNING:
-        return "READY=1\n";
-    case SD_NOTIFY_STOPPING:
-        return "STOPPING=1\n";
-    }
-    return "";
-}
+static const char *const PHASE_TEXTS[] = {[SD_NOTIFY_STARTING] = "",
+                                          [SD_NOTIFY_RUNNING] = "READY=1\n",
+                                          [SD_NOTIFY_STOPPING] = "STOPPING=1\n"};
 
 void sd_notify_step(struct sd_notify *notify, int64_t now_ms)
 {
@@ -139,8 +130,9 @@ void sd_notify_step(struct sd_notify *notify, int64_t now_ms)
         snprintf(extend, sizeof(extend), "EXTEND_TIMEOUT_USEC=%" PRId64 "\n",
                  (int64_t)SD_NOTIFY_EXTEND_MS * 1000);
     }
-    snprintf(text, sizeof(text), "%s%s%s%s%s%s", notify->phase_owed ? phase_text(notify) : "",
-             status ? "STATUS=" : "", status ? notify->status : "", status ? "\n" : "",
+    snprintf(text, sizeof(text), "%s%s%s%s%s%s",
+             notify->phase_owed ? PHASE_TEXTS[notify->phase] : "", status ? "STATUS=" : "",
+             status ? notify->status : "", status ? "\n" : "",
              sign && notify->watchdog_ms > 0 ? "WATCHDOG=1\n" : "", extend);
     if (text[0] != '\0' && !send_text(notify, text)) {
         return;
