@@ -416,7 +416,7 @@ def test_the_statement_for_a_missing_table_is_printed_and_works(new_copy_job, da
         return subprocess.run([program(), "--try", *more, case.service.file], capture_output=True, text=True, timeout=60,
                               input=json.dumps({"key": json.dumps(key), "payload": json.dumps(value)}) + "\n")
     assert case.service.run("--check=brokers") != 0 and statement in case.service.log(), case.service.log()
-    assert case.service.run("--check=brokers", "-X", "output.create.tables=true") == 0, case.service.log()
+    assert case.service.run("--check=brokers", "-Xoutput.create.tables=true", "-Xoutput.table.key=key") == 0, case.service.log()
     assert f"will be created: {statement}" in case.service.log()
     refused, assumed = tried(), tried("-X", "output.create.tables=true")
     assert refused.returncode == 78 and statement in refused.stderr, refused
