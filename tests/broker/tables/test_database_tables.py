@@ -505,7 +505,7 @@ def test_the_printed_line_keeps_each_row(new_copy_job, database, doubt):
     columns, records, words = DOUBTS[doubt]
     case, error = stop_of(new_copy_job, database, columns, records)
     assert words in error
-    if setting := re.search(r"set: (\S+) = (\w+)", error):
+    if setting := re.search(r"set: (\S+) = (\w+)$", error):
         case.service.settings[setting[1]] = setting[2]
     else:
         database.run(re.search(r"run: (.*\))", error)[1])
