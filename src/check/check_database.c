@@ -142,11 +142,6 @@ static bool checking_write(struct checking *it, struct err *err)
     return ok;
 }
 
-static void checking_warn(void *check, const char *text)
-{
-    check_warn(check, "%s", text);
-}
-
 bool check_database(struct check *check)
 {
     const struct config *config = check->config;
@@ -162,9 +157,7 @@ bool check_database(struct check *check)
         check_say(check, "database", "output.database", "can't be used");
         check_fault(check, "%s", err.text);
     } else if (!database_admin_dry_run(it.admin, it.pipeline, &it.progress, &err) ||
-               !checking_write(&it, &err) ||
-               (is_shared && !database_admin_find_foreign_keys(it.admin, it.pipeline, checking_warn,
-                                                               check, &err))) {
+               !checking_write(&it, &err)) {
         check_fault(check, "%s", err.text);
     }
     pipeline_close(it.pipeline);

@@ -2,7 +2,6 @@
  * has got Debezium's placeholder. */
 #include "postgres/postgres_writer.h"
 
-#include "base/log.h"
 #include "table/row/row.h"
 
 bool postgres_resets_expects_row(const struct postgres_writer *writer,

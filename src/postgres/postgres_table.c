@@ -60,7 +60,6 @@ static bool table_update(struct postgres_table *table, const char *json, struct 
         return true;
     }
     table->def = json[0] == '\0' ? NULL : table_def_new(json);
-    table_def_inherit(table->def, old);
     table_def_free(old);
     return json[0] == '\0' || table->def != NULL ||
            err_set(err, ERR_DECISION, 0, "the catalog's answer about %s can't be read",
@@ -250,19 +249,17 @@ bool postgres_tables_find(struct postgres_tables *tables, struct postgres *postg
 bool postgres_table_has_values(struct postgres *postgres, const struct table_def *def,
                                const struct column *column, bool *has_out, struct err *err)
 {
-    bool ok = postgres_run(postgres,
-                           mem_print("SELECT row_security_active(id) OR NOT "
-                                     "has_table_privilege(id, 'SELECT') FROM CAST(%lld AS oid) id",
-                                     (long long)def->postgres.id),
-                           err) &&
-              (postgres_is_true(postgres, 0, 0) ||
-               postgres_run(postgres,
-                            mem_print("SELECT EXISTS (SELECT FROM %s WHERE num_nonnulls(%s) > 0)",
-                                      def->name, column != NULL ? column->sql_name : "1"),
-                            err));
-
-    *has_out = ok && postgres_is_true(postgres, 0, 0);
-    return ok;
+    return postgres_run_test(
+               postgres,
+               mem_print("SELECT row_security_active(id) OR NOT "
+                         "has_table_privilege(id, 'SELECT') FROM CAST(%lld AS oid) id",
+                         (long long)def->postgres.id),
+               has_out, err) &&
+           (*has_out ||
+            postgres_run_test(postgres,
+                              mem_print("SELECT EXISTS (SELECT FROM %s WHERE num_nonnulls(%s) > 0)",
+                                        def->name, column != NULL ? column->sql_name : "1"),
+                              has_out, err));
 }
 
 bool postgres_table_refuse_missing(const struct postgres *postgres, const char *name,

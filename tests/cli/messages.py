@@ -46,7 +46,6 @@ RELAYED: dict[str, list[str | None]] = {
     "client_events.c": ["security.protocol may have to be", None],  # librdkafka's log
     "config_quotes.c": ["has a blank at an end, or what looks like one, which belongs to the value"],
     "config_renew.c": ["stays as it was"],
-    "database.c": ["has a foreign key to"],
     "database_limit.c": ["fails even with one row in each query"],
     "database_shared.c": ["writes the missing rows again"],
     "drift.c": [None],  # drift_add_sign(), whose callers count

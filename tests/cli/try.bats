@@ -185,7 +185,7 @@ run_it() {
     says '{"key":"1","payload":{"Name":"Ann"}}' 'name: missing; the record has Name'
 }
 
-@test "a field without a column is refused with its line, and an empty column is named once" {
+@test "a field without a column is refused with its line, and a column without a field is not" {
     says() {
         printf '%s\n' "CREATE TABLE t (id INTEGER PRIMARY KEY, $1) STRICT;" >p.sql
         printf '{"key":"%s","payload":%s}\n\n' 1 "$2" 2 "$2" >sample
@@ -199,10 +199,8 @@ run_it() {
     [[ $complaints == *"set: output.table.exclude = t.data" ]]
     says 'name TEXT, city TEXT' '{"data":null}' 0
     says 'name TEXT, city TEXT' '{"before":null,"after":{"name":"Ann"},"op":"c"}' 0
-    [ "$(grep -c 'stay empty, as the events have no such fields: city. If' <<<"$complaints")" -eq 1 ]
     says 'name TEXT, city TEXT' '{"name":"Ann"}' 0
     says 'name TEXT' '{"before":null,"after":{"name":"Ann"},"op":"c"}' 0
-    [[ $complaints != *"stay empty"* ]]
     says 'n INT' '{"n":null}' 0
 }
 

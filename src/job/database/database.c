@@ -239,12 +239,6 @@ bool database_try(struct database *database, database_attempt *attempt, void *ar
     return false;
 }
 
-static void database_warn(void *arg, const char *text)
-{
-    (void)arg;
-    log_warning("%s", text);
-}
-
 /* The batch whose tables must be read; NULL = all tables. oncesink_source describes idle topics,
  * too, and tells by which release's rules their tables are filled. */
 static const struct batch *database_batch_to_load(const struct database *database)
@@ -301,12 +295,6 @@ static bool database_load_columns(struct database *database, void *arg, struct e
          !database_ask_of_missing(database, err)) ||
         !database_publish_sources(database, err)) {
         return false;
-    }
-    if (database->is_shared && !database->has_warned) {
-        if (!database_columns_find_foreign_keys(&columns, database_warn, NULL, err)) {
-            return false;
-        }
-        database->has_warned = true;
     }
     /* Only when staging takes a moment: an open transaction holds back PostgreSQL's vacuum. */
     return database->is_shared || !output_table_is_finished(database->job->pipeline->table) ||

@@ -222,16 +222,6 @@ bool database_admin_move(struct database_admin *admin, const struct shared_offse
            postgres_job_commit_shared(postgres, job, PARTITIONED_KEY_RECORD, NULL, err);
 }
 
-bool database_admin_find_foreign_keys(struct database_admin *admin, struct pipeline *pipeline,
-                                      void (*warn)(void *arg, const char *text), void *arg,
-                                      struct err *err)
-{
-    const struct database_columns columns = {
-        .postgres = admin->postgres, .tables = &admin->tables, .pipeline = pipeline};
-
-    return database_columns_find_foreign_keys(&columns, warn, arg, err);
-}
-
 /* ---- the rules of output.table ---- */
 
 static struct database_columns admin_columns(struct database_admin *admin,

@@ -94,12 +94,6 @@ MUST_CHECK bool database_admin_move(struct database_admin *admin,
                                     const struct shared_offsets *offsets, const char *forgotten,
                                     struct err *err);
 
-/* As database_columns_find_foreign_keys, after database_admin_dry_run. */
-MUST_CHECK bool database_admin_find_foreign_keys(struct database_admin *admin,
-                                                 struct pipeline *pipeline,
-                                                 void (*warn)(void *arg, const char *text),
-                                                 void *arg, struct err *err);
-
 /* ---- the rules of output.table; nothing is changed ---- */
 
 /* Connects, calls database_columns_check_moves, and defines the tables of `pipeline`. */

@@ -28,12 +28,6 @@ MUST_CHECK bool database_columns_load(const struct database_columns *columns,
 MUST_CHECK bool database_columns_load_target(const struct database_columns *columns,
                                              struct target *target, struct err *err);
 
-/* Calls `warn` for each of the job's tables that has a foreign key to another one of them. Only one
- * process can write a parent before its child. */
-MUST_CHECK bool database_columns_find_foreign_keys(const struct database_columns *columns,
-                                                   void (*warn)(void *arg, const char *text),
-                                                   void *arg, struct err *err);
-
 /* ---- database_columns_ddl.c ---- */
 
 /* After RUN_NEEDS_DDL: creates or alters the tables and columns, and commits that.

@@ -64,7 +64,6 @@ struct database {
     size_t retried_count;
     int64_t answer_ms; /* how long a batch waits for an answer, if that is above the setting */
     int failures;      /* since the last commit, of the kinds that may need a person */
-    bool has_warned;   /* of foreign keys between the job's tables */
     int64_t poll_ms;   /* CLOCK_MONOTONIC: when database_poll is due next, */
     int64_t count_ms;  /* … and to count the entries */
     int64_t waiting;   /* their last count; −1 = there was none */

@@ -2,7 +2,6 @@
  * so that the others can tell. */
 #include "job/database/database_internal.h"
 
-#include "base/log.h"
 #include "base/mem.h"
 #include "base/strbuf.h"
 #include "job/database/second_writer.h"

@@ -9,11 +9,11 @@
 #include "job/tables/output_table_internal.h"
 
 #include "base/clock.h"
-#include "base/log.h"
 #include "table/change/change_order.h"
 #include "config/config_list.h"
 #include "table/ddl/append.h"
 #include "table/row/exclusion.h"
+#include "table/row/headers.h"
 #include "table/row/jdbc.h"
 #include "table/row/later_events.h"
 #include "table/target/near_miss.h"
@@ -228,7 +228,9 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
         alter_warn(&target->alter, target->def, true);
         return table_run_set_aside(table_run, record, row->fault, err);
     }
-    target_warnings_row(target, settings, change, row);
+    target->has_run_fields |= yyjson_obj_size(change->row.json) > 0;
+    target->is_headers_told = target->is_headers_told ||
+                              headers_tell_left_out(target->def, settings, change->record->headers);
     if (!is_usual && target->run_records == 1 && !target_may_be_envelope(change->row.json)) {
         row_keep_usual(row, target->def, change);
     }

@@ -7,7 +7,6 @@
 #include "config/config_match.h"
 #include "formats/field_type.h"
 
-#include <ctype.h>
 #include <string.h>
 #include <strings.h>
 

@@ -1,6 +1,5 @@
 #include "table/row/field_map.h"
 
-#include "base/log.h"
 #include "base/strbuf.h"
 #include "table/def/soft_delete.h"
 #include "table/row/row.h"

@@ -1,6 +1,5 @@
 #include "table/row/row_builder.h"
 
-#include "base/log.h"
 #include "table/def/table_form.h"
 #include "table/row/version_guard.h"
 #include "table/def/soft_delete.h"

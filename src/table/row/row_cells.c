@@ -2,7 +2,6 @@
 #include "table/row/row_builder.h"
 
 #include "base/count.h"
-#include "base/log.h"
 #include "table/value/cell_fit.h"
 #include "table/def/table_form.h"
 #include "table/row/base64_paths.h"

@@ -1,6 +1,5 @@
 #include "table/target/near_miss.h"
 
-#include "base/log.h"
 #include "base/strbuf.h"
 #include "table/row/field_map.h"
 

@@ -2,7 +2,7 @@
  * field. Each upsert would erase that column.
  *
  *     near_miss_find ─► the run fails, as for DDL ─► near_miss_judge ─► the job stops
- *                                                          └─► it goes on; target_warnings.c warns
+ *                                                          └─► the field is one without a column
  * Main thread. */
 #ifndef NEAR_MISS_H
 #define NEAR_MISS_H

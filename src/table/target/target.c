@@ -262,7 +262,6 @@ bool target_define(struct targets *targets, struct target *target, struct table_
     for (size_t i = 0; i < target->topics.count; i++) {
         field_map_bind(targets_find_topic(targets, target->topics.items[i])->map, def);
     }
-    target->is_empty_judged = false; /* a new column may stay empty, too */
     targets->needs_ranks = true;
     return true;
 }

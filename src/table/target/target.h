@@ -47,7 +47,6 @@ struct target {
     bool has_run_fields; /* this run has written a record with fields */
     bool has_batch;      /* such a run has ended since the start */
     bool is_sharing_told, is_headers_told;
-    bool is_empty_judged; /* which columns get no field, under this definition */
     struct {
         char *field; /* NULL = this run has found none (near_miss.h) */
         size_t column;
@@ -84,7 +83,6 @@ struct targets {
 
     /* For targets_warn_of_entries. */
     size_t read_topics;
-    bool is_match_judged;
     int64_t entries_due_ms; /* no entry waits beyond it; 0 = none waits */
     struct strlist judged_entries;
 };
@@ -162,20 +160,10 @@ MUST_CHECK bool target_refuse_fields(const struct targets *targets, const struct
 
 void unplaced_fields_deinit(struct unplaced_fields *fields);
 
-/* ---- target_warnings.c ---- */
-
-/* Notes that the change has become `row`. */
-void target_warnings_row(struct target *target, const struct table_settings *settings,
-                         const struct change *change, const struct row *row);
-
-/* After a run that has succeeded, since the advice depends on the events' source. */
-void targets_warn_of_cascades(struct targets *targets);
-
 /* ---- target_entries.c ---- */
 
-/* After a run that has succeeded: warns if output.table.match fits no topic. Warns once of each
- * entry of the mapping that has matched no field. That waits for a minute, or for targets_free, if
- * a topic without records may have it. */
+/* After a run that has succeeded: tells once of each entry of the mapping that has matched no
+ * field. That waits for a minute, or for targets_free, if a topic without records may have it. */
 void targets_warn_of_entries(struct targets *targets);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include <yyjson.h>
 
+/* It turns off triggers, and also the cascades that a copy of MySQL needs. */
 #define REPLICA_ADVICE                                                                             \
     "add this to output.database, after ? or &: options=-csession_replication_role%3Dreplica"
 
@@ -125,4 +126,41 @@ bool targets_check_side_effects(struct targets *targets, struct err *err)
         }
     }
     return true;
+}
+
+/* Nothing orders the events of two topics across batches. This is no refusal: unless the source is
+ * PostgreSQL (see above), the child's topic may lack the deletes that the cascade makes. */
+static void warn_of_cascade(const struct table_def *child, const struct table_def *parent,
+                            bool has_mysql)
+{
+    warning_say(WARN_CASCADE, child->subject,
+                "a delete in %s cascades to %s (ON DELETE), and the job fills both. If it reads "
+                "a parent's delete late, that hits newer rows of the child. %s; see "
+                "oncesink-debezium(7), Foreign keys and triggers",
+                parent->name, child->name,
+                has_mysql
+                    ? "Keep the cascade all the same, unless the source is MySQL 9.6 or later"
+                    : "If the child's topic has its own deletes, as from PostgreSQL but not "
+                      "from MySQL or MariaDB, add options=-csession_replication_role%3Dreplica "
+                      "to output.database");
+}
+
+void targets_warn_of_cascades(struct targets *targets)
+{
+    for (size_t i = 0; !targets->has_mysql && i < targets->topic_count; i++) {
+        targets->has_mysql = drift_is_of_mysql(&targets->topics[i]->drift);
+        if (targets->has_mysql) {
+            log_notice("MariaDB, and MySQL before 9.6, send no events for cascades. If a foreign "
+                       "key of the source has CASCADE or SET NULL, a copy without it keeps the "
+                       "old rows; see oncesink-mysql(7)");
+        }
+    }
+    for (size_t i = 0; i < targets->count; i++) {
+        struct table_def *child = targets->items[i]->def;
+        const struct target *parent = targets->items[i]->cascading_parent;
+
+        if (child != NULL && parent != NULL && parent->def != NULL) {
+            warn_of_cascade(child, parent->def, targets->has_mysql);
+        }
+    }
 }

@@ -27,4 +27,8 @@ char *target_doubt_name(const struct targets *targets, const struct target *targ
  * tables ask for. */
 MUST_CHECK bool targets_check_side_effects(struct targets *targets, struct err *err);
 
+/* Warns of the cascades that stay. Call it after a run that has succeeded, since the advice depends
+ * on the source that the events have told. */
+void targets_warn_of_cascades(struct targets *targets);
+
 #endif

@@ -1,5 +1,4 @@
-/* Tells of settings that match nothing: an entry of the mapping without a field, and an
- * output.table.match without a topic. */
+/* Tells of each entry of the mapping that matches no field. */
 #include "table/target/target.h"
 
 #include "base/clock.h"
@@ -62,28 +61,6 @@ static void targets_judge_list(struct targets *targets, const char *setting, con
     strlist_deinit(&entries);
 }
 
-static void targets_warn_of_match(struct targets *targets)
-{
-    const char *match = targets->config->table.match;
-    bool fits = false;
-
-    if (match == NULL || targets->topic_count == 0 || targets->is_match_judged) {
-        return;
-    }
-    for (size_t i = 0; !fits && i < targets->topic_count; i++) {
-        char *name = config_match_group(match, targets->topics[i]->topic, 0);
-
-        fits = name != NULL;
-        free(name);
-    }
-    targets->is_match_judged = true;
-    if (!fits) {
-        log_notice("output.table.match fits no topic, so '%s' fills the table %s. The expression "
-                   "must fit a topic's whole name",
-                   targets->topics[0]->topic, targets->topics[0]->target->name);
-    }
-}
-
 void targets_warn_of_entries(struct targets *targets)
 {
     const int64_t now_ms = clock_monotonic_ms();
@@ -91,7 +68,6 @@ void targets_warn_of_entries(struct targets *targets)
     const struct table_settings *settings = &targets->config->table;
     size_t read_topics = 0;
 
-    targets_warn_of_match(targets);
     for (size_t i = 0; i < targets->topic_count; i++) {
         if (targets->topics[i]->map == NULL) {
             return; /* the job has no mapping */

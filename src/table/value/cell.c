@@ -10,7 +10,6 @@
 #include "table/def/table_form.h"
 #include "table/value/logical_type_time.h"
 
-#include <ctype.h>
 #include <errno.h>
 #include <math.h>
 #include <yyjson.h>

@@ -1,7 +1,5 @@
 #include "table/value/nul.h"
 
-#include "base/log.h"
-
 #define REPLACEMENT "\xef\xbf\xbd"
 
 /* As a line has them: a zero byte, and JSON's escapes for U+0000 and for a backslash. */

@@ -6,8 +6,8 @@
 #include "protocol/rows.h"
 #include "table/def/table_def.h"
 
-/* Replaces each U+0000 in the rows of output.table by U+FFFD, and warns once for each column. Keys
- * stay as they are, or two of them could become one. A second call changes nothing. */
+/* Replaces each U+0000 in the rows of output.table by U+FFFD. Keys stay as they are, or two of them
+ * could become one. A second call changes nothing. */
 void nul_replace(struct rows_table *rows, struct table_def *def);
 
 /* The table's column for the rows' column at `index`. NULL = nul_replace leaves its values. */

@@ -41,7 +41,7 @@ class EventLine(Line):
 
     def warnings(self, *words):
         """Runs the job. Leaves out the warning of an address on the command line. Notices of what no column gets count."""
-        return re.findall(r"^\S+ (?:warning: (?!--set output.database)|notice: (?=.*(?:kafka_raw has|can't take all|records' headers|fits no topic)))(.*)",
+        return re.findall(r"^\S+ (?:warning: (?!--set output.database)|notice: (?=.*(?:kafka_raw has|can't take all|records' headers)))(.*)",
                           self.run(*words), re.M)
 
     def append(self, *words):
@@ -452,15 +452,6 @@ def test_a_later_format_leaves_the_written_rows(line):
     line.run("--append", "-Xvalue.format=plain")
     assert line.append("-Xkey.format=registry") == []
     assert line.rows("kafka_key, kafka_raw") == [{"kafka_key": framed, "kafka_raw": framed}]
-
-
-@only_sqlite
-def test_a_match_that_fits_no_topic_is_told(line):
-    line.flags[line.flags.index("--table") + 1] = "copy_{1}"
-    line.send_json(CENTS)
-    assert len(having("output.table.match fits no topic", line.warnings("--append", r"-Xoutput.table.match=shop\.(.*)"))) == 1
-    line.flags.append("-Xjob.name=other-" + line.name)
-    assert line.warnings("--append", r"-Xoutput.table.match=t(\d+)") == []
 
 
 # ── types that serve their values ───────────────────────────────────────────────────────────────

@@ -346,16 +346,6 @@ def test_members_create_one_table_and_its_columns_together(new_case, database):
         (3 * turn + partition, [f"all{turn}", f"own{turn}_{partition}"]) for turn in range(5) for partition in range(3)]
 
 
-def test_a_foreign_key_between_the_jobs_tables_is_warned_of(new_case, database):
-    database.run("CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE fixed (id int PRIMARY KEY);"
-                 "CREATE TABLE b (id int REFERENCES a, other int REFERENCES fixed)")
-    job = new_case({"in": 1}, sql="INSERT INTO db.a (id) SELECT value FROM batch; INSERT INTO db.b (id) SELECT value FROM batch",
-                   **{**POD, "output.database": database.address})
-    job.until_end()
-    for told in job.service.log(), check(job).stdout:
-        assert re.findall(r"table (\S+) has a foreign key to (\S+),", told) == [("b", "a")], told
-
-
 def test_the_manuals_tables_and_grants_are_enough(new_job, database, name):
     role = f"loader_{name}"
     job = new_job(**{"output.database": database.address_for(f"{role}:secret")})
