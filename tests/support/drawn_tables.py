@@ -213,6 +213,7 @@ class DrawnJob:
         self.find_by(self.draw.choice(["key", "value"]), "key differs from its value's field", first)
 
     def trap_unasked_key(self):
+        self.settings.pop("output.table.upsert", None)     # it would ask for a key
         self.find_by("key", "would keep only the latest record of each key")
 
     def trap_serial(self):
