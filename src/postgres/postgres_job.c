@@ -438,7 +438,6 @@ bool postgres_job_commit_shared(struct postgres *postgres, const char *job,
         "'tables', " TABLES_SQL ", "
         "'mapping', CASE WHEN batch > 0 THEN " MAPPING_SQL " ELSE %s END) || CASE "
         "WHEN batch = 0 OR offsets ? 'is_new' THEN jsonb '{\"is_new\":true}' ELSE '{}' END "
-        "|| jsonb_strip_nulls(jsonb_build_object('upserts', offsets -> 'upserts')) "
         "WHERE job = %s; COMMIT",
         table_form_partitioned_word(key),
         postgres_literal(postgres, mapping != NULL ? mapping : ""),

@@ -32,8 +32,6 @@ enum { ACQUIRE_LOCK_MS = 1000 };
     "EXISTS (SELECT " ENTRIES_OF_ROW " AND state = 'wanted') "                                     \
     "FROM oncesink_offset o WHERE job = %s ORDER BY topic COLLATE \"C\", partition"
 
-#define UPSERTS_SQL "coalesce(offsets -> 'upserts', '{}')"
-
 #define IS_LISTED "o.job = %s AND (o.topic, o.partition) = (p.topic, p.partition)"
 
 bool postgres_offset_find_tables(struct postgres *postgres, bool *are_there_out, struct err *err)
@@ -119,62 +117,21 @@ bool postgres_offset_read(struct postgres *postgres, const char *job,
            offsets_add_rows(postgres, offsets);
 }
 
-bool postgres_offset_note_upserts(struct postgres *postgres, const char *job,
-                                  const struct strlist *tables, bool has_upsert, struct err *err)
-{
-    const char *merged = has_upsert ? UPSERTS_SQL " || notes" : "notes || " UPSERTS_SQL;
-    struct buffer list = {0};
-
-    for (size_t i = 0; i < tables->count; i++) {
-        strbuf_list(&list, ", ", "%s", postgres_literal(postgres, tables->items[i]));
-    }
-    return postgres_runf(
-        postgres, err,
-        POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS
-        "UPDATE oncesink_job SET offsets = jsonb_set(offsets, '{upserts}', %s) FROM "
-        "(SELECT jsonb_object_agg(t, %s) AS notes FROM unnest(ARRAY[%s]) t) n "
-        "WHERE job = %s AND jsonb_typeof(offsets) = 'object' "
-        "AND (%s) <> " UPSERTS_SQL "; COMMIT",
-        merged, has_upsert ? "true" : "false", postgres_keep(postgres, strbuf_take(&list)),
-        postgres_literal(postgres, job), merged);
-}
-
-/* *has_out: a partition of one of these topics meets the condition. Frees the condition. */
-static bool offsets_find_topic(struct postgres *postgres, const char *job,
-                               const struct strlist *topics, char *condition, bool *has_out,
-                               struct err *err)
-{
-    const bool ok =
-        postgres_runf(postgres, err,
-                      "SELECT DISTINCT topic FROM oncesink_offset JOIN oncesink_job "
-                      "USING (job) WHERE job = %s AND %s",
-                      postgres_literal(postgres, job), postgres_keep(postgres, condition));
-
-    *has_out = false;
-    for (int i = 0; ok && i < postgres_row_count(postgres); i++) {
-        *has_out |= strlist_has(topics, postgres_text(postgres, i, 0));
-    }
-    return ok;
-}
-
-bool postgres_offset_has_upsert(struct postgres *postgres, const char *job, const char *table,
-                                const struct strlist *topics, bool had_batch, bool *has_out,
-                                struct err *err)
-{
-    return offsets_find_topic(postgres, job, topics,
-                              mem_print("coalesce((" UPSERTS_SQL " ->> %s)::boolean, %s)",
-                                        postgres_literal(postgres, table),
-                                        had_batch ? "next_offset > 0" : "false"),
-                              has_out, err);
-}
-
 bool postgres_offset_had_table(struct postgres *postgres, const char *job,
                                const struct strlist *topics, bool *had_out, struct err *err)
 {
-    return offsets_find_topic(postgres, job, topics,
-                              mem_text("next_offset > 0 AND offsets -> 'tables' @> "
-                                       "jsonb_build_array(jsonb_build_object('topic', topic))"),
-                              had_out, err);
+    const bool ok = postgres_runf(
+        postgres, err,
+        "SELECT DISTINCT topic FROM oncesink_offset JOIN oncesink_job USING (job) WHERE "
+        "job = %s AND next_offset > 0 AND offsets -> 'tables' @> "
+        "jsonb_build_array(jsonb_build_object('topic', topic))",
+        postgres_literal(postgres, job));
+
+    *had_out = false;
+    for (int i = 0; ok && i < postgres_row_count(postgres); i++) {
+        *had_out |= strlist_has(topics, postgres_text(postgres, i, 0));
+    }
+    return ok;
 }
 
 /* A separate statement reads the rows: only its new snapshot has the entries of a transaction that

@@ -45,18 +45,6 @@ MUST_CHECK bool postgres_offset_begin(struct postgres *postgres, const char *job
                                       const struct shared_offsets *partitions,
                                       struct postgres_xact_start *begun_out, struct err *err);
 
-/* Notes in the job's row whether one or more tables have had an upsert (near_miss.h), in a
- * transaction of its own. A note never goes from true to false. */
-MUST_CHECK bool postgres_offset_note_upserts(struct postgres *postgres, const char *job,
-                                             const struct strlist *tables, bool has_upsert,
-                                             struct err *err);
-
-/* Reads that note. A job that has run alone has written none. So without a note, it is true if
- * the job `had_batch`, and an offset of the table's topics isn't 0. */
-MUST_CHECK bool postgres_offset_has_upsert(struct postgres *postgres, const char *job,
-                                           const char *table, const struct strlist *topics,
-                                           bool had_batch, bool *has_out, struct err *err);
-
 /* The job has read one of these topics while that had a table. */
 MUST_CHECK bool postgres_offset_had_table(struct postgres *postgres, const char *job,
                                           const struct strlist *topics, bool *had_out,

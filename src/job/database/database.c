@@ -58,8 +58,6 @@ void database_free(struct database *database)
         shared_offsets_deinit(&database->sent);
         database_entries_forget_retried(database);
         free(database->published_tables);
-        strlist_deinit(&database->with_upsert);
-        strlist_deinit(&database->without_upsert);
         free(database->mapping);
         free(database);
     }
@@ -369,9 +367,11 @@ bool database_watch_before_commit(struct database *database, struct err *err)
 static bool database_create(struct database *database, void *arg, struct err *err)
 {
     struct database_columns columns = database_columns(database);
+    const struct table_catalog catalog = database_columns_catalog(&columns);
 
     (void)arg;
-    return database_reach(database, err) && database_judge_near_misses(database, err) &&
+    return database_reach(database, err) &&
+           output_table_judge_near_misses(columns.pipeline->table, &catalog, err) &&
            database_columns_create(&columns, err);
 }
 

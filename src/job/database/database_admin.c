@@ -16,7 +16,6 @@ struct database_admin {
     const struct config *config;
     struct postgres *postgres;
     struct postgres_tables tables;
-    bool is_new_job;
 };
 
 struct database_admin *database_admin_new(const struct config *config, struct patience patience)
@@ -241,7 +240,6 @@ static bool admin_check_moves(struct database_admin *admin, struct pipeline *pip
     bool ok = postgres_job_read_mapping(admin->postgres, admin->config->job_name, &stored, err) &&
               database_columns_check_moves(&columns, &stored, err);
 
-    admin->is_new_job = !stored.has_rows;
     free(stored.text);
     return ok;
 }
@@ -272,7 +270,6 @@ bool database_admin_judge_ddl(struct database_admin *admin, struct pipeline *pip
     struct database_columns columns = admin_columns(admin, pipeline);
     const struct table_catalog catalog = database_columns_catalog(&columns);
 
-    target->near_miss.has_shared_batch = columns.is_shared && !admin->is_new_job;
     /* Until the job's first start as a shared one, only its ledger knows what it has written. */
     return (!columns.is_shared ||
             postgres_offset_find_tables(admin->postgres, &columns.is_shared, err)) &&

@@ -44,8 +44,7 @@ struct database {
     struct database_limit limit;
     enum partitioned_key partitioned_key; /* of database_agree_on_key */
     char *published_tables; /* of a member's last postgres_job_add_tables; NULL = none */
-    char *mapping;         /* of database_agree_on_mapping; NULL before, and without output.table */
-    bool has_shared_batch; /* members had written rows by then */
+    char *mapping; /* of database_agree_on_mapping; NULL before, and without output.table */
     bool is_shared;
     bool is_altered_for_staged;
     bool has_lost_column; /* a table lacks a column of the batch's rows */
@@ -55,7 +54,6 @@ struct database {
     bool has_seen_jobs;    /* it has looked for another job that is ahead */
 
     /* The rest is a member's. */
-    struct strlist with_upsert, without_upsert; /* the tables of database_note_upserts */
 
     struct shared_offsets held; /* its rows of oncesink_offset; only PARTITION_OWNED ones count */
     struct shared_offsets sent; /* ranges whose dead letters go to Kafka, until database_ack_sent */
@@ -73,14 +71,6 @@ struct database {
 
 /* Stores the settings' mapping, once. Errors are those of database_before_joining. */
 MUST_CHECK bool database_agree_on_mapping(struct database *database, struct err *err);
-
-/* Before a member writes these ranges: notes in the job's row which of their tables have had an
- * upsert. That takes queries only for a table's first batch, and its first upsert. */
-MUST_CHECK bool database_note_upserts(struct database *database,
-                                      const struct shared_offsets *ranges, struct err *err);
-
-/* As output_table_judge_near_misses. A member's stop also holds for those with other ledgers. */
-MUST_CHECK bool database_judge_near_misses(struct database *database, struct err *err);
 
 /* For a member. ERR_SETTINGS: the job's row has another mapping. */
 MUST_CHECK bool database_check_mapping(struct database *database, struct err *err);

@@ -138,7 +138,6 @@ static bool database_mapping_attempt(struct database *database, void *arg, struc
     }
     free(database->mapping);
     database->mapping = stored_mapping_write(targets->config, stored.has_rows ? stored.text : "");
-    database->has_shared_batch = database->is_shared && stored.has_rows;
     targets->hides_moves = stored_mapping_hides_moves(database->mapping);
     ok = stored.text == NULL || strcmp(stored.text, database->mapping) == 0 ||
          database_change_mapping(database, &stored, err);
@@ -179,75 +178,4 @@ bool database_before_joining(struct database *database, struct err *err)
         return err->kind == ERR_TEMPORARY || err->kind == ERR_DECISION; /* it is tried again */
     }
     return database_agree_on_mapping(database, err);
-}
-
-/* ---- near misses ---- */
-
-static bool database_ask_upsert(struct database *database, struct target *target, struct err *err)
-{
-    return postgres_offset_has_upsert(database->postgres, database->job->runtime.config->job_name,
-                                      target->name, &target->topics, database->has_shared_batch,
-                                      &target->near_miss.has_shared_batch, err);
-}
-
-static bool database_note_upsert(struct database *database, struct target *target, struct err *err)
-{
-    const bool has_upsert = target->has_batch;
-    struct strlist *noted = has_upsert ? &database->with_upsert : &database->without_upsert;
-
-    if (strlist_has(noted, target->name)) {
-        return true;
-    }
-    if ((!has_upsert && !database_ask_upsert(database, target, err)) ||
-        !postgres_offset_note_upserts(database->postgres, database->job->runtime.config->job_name,
-                                      &(struct strlist){.items = &target->name, .count = 1},
-                                      has_upsert || target->near_miss.has_shared_batch, err)) {
-        return false;
-    }
-    strlist_add(noted, mem_text(target->name));
-    return true;
-}
-
-bool database_note_upserts(struct database *database, const struct shared_offsets *ranges,
-                           struct err *err)
-{
-    struct targets *targets = output_table_targets(database->job->pipeline->table);
-    struct strlist first = {0}; /* tables with this process's first upsert: one query for all */
-    bool ok = true;
-
-    for (size_t i = 0; ok && targets != NULL && i < ranges->count; i++) {
-        struct target *target = targets_find(targets, ranges->items[i].topic);
-
-        if (!target->has_batch) {
-            ok = database_note_upsert(database, target, err);
-        } else if (!strlist_has(&database->with_upsert, target->name) &&
-                   !strlist_has(&first, target->name)) {
-            strlist_add(&first, mem_text(target->name));
-        }
-    }
-    ok = ok && (first.count == 0 || postgres_offset_note_upserts(
-                                        database->postgres, database->job->runtime.config->job_name,
-                                        &first, true, err));
-    for (size_t i = 0; ok && i < first.count; i++) {
-        strlist_add(&database->with_upsert, mem_text(first.items[i]));
-    }
-    strlist_deinit(&first);
-    return ok;
-}
-
-bool database_judge_near_misses(struct database *database, struct err *err)
-{
-    struct database_columns columns = database_columns(database);
-    const struct table_catalog catalog = database_columns_catalog(&columns);
-    const struct targets *targets = output_table_targets(columns.pipeline->table);
-
-    for (size_t i = 0; database->is_shared && i < targets->count; i++) {
-        struct target *target = targets->items[i];
-
-        if (target->near_miss.field != NULL && (!database_note_upsert(database, target, err) ||
-                                                !database_ask_upsert(database, target, err))) {
-            return false;
-        }
-    }
-    return output_table_judge_near_misses(columns.pipeline->table, &catalog, err);
 }

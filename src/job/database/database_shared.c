@@ -296,7 +296,7 @@ static bool write_attempt(struct database *database, void *arg, struct err *err)
     bool ok;
 
     if (!database_reach(database, err) || !database_publish_sources(database, err) ||
-        !database_note_upserts(database, ranges, err) || !publish_tables(database, err) ||
+        !publish_tables(database, err) ||
         !postgres_offset_begin(postgres, job_name(database), ranges, &database->begun, err)) {
         return false;
     }

@@ -211,14 +211,9 @@ bool output_table_judge_near_misses(struct output_table *table, const struct tab
 
     for (size_t i = 0; ok && i < table->targets->count; i++) {
         struct target *target = table->targets->items[i];
-        bool has_upsert = target->near_miss.has_shared_batch;
 
-        /* A member's ledger keeps nothing of a run, so only the database can tell. */
         ok = target->near_miss.field == NULL ||
-             ((config_shares_database(table->targets->config) ||
-               output_table_has_upsert(table, target, &has_upsert, err)) &&
-              near_miss_judge(table->targets, target, has_upsert, catalog, err)) ||
-             target_blame(target, err);
+             near_miss_judge(table->targets, target, catalog, err) || target_blame(target, err);
         ok = ok && target_check_empty(target, catalog, err);
     }
     return ok;

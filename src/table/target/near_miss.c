@@ -45,7 +45,9 @@ bool near_miss_find(const struct targets *targets, struct target *target, const 
 {
     const bool replaces = row->key != NULL && targets->config->table.upsert == TABLE_UPSERT_REPLACE;
 
-    if (!targets->hides_moves && (!replaces || target->has_batch)) {
+    /* Without output.create.columns, target_fields.c refuses a later field. */
+    if (!targets->hides_moves &&
+        (!replaces || (target->has_batch && !targets->config->table.create_columns))) {
         return false;
     }
     for (size_t i = 0; i < row->extra_count; i++) {
@@ -71,15 +73,14 @@ static char *near_miss_setting(const char *field, const char *column)
     return strbuf_take(&setting);
 }
 
-bool near_miss_judge(const struct targets *targets, struct target *target, bool has_batch,
+bool near_miss_judge(const struct targets *targets, struct target *target,
                      const struct table_catalog *catalog, struct err *err)
 {
     const char *field = target->near_miss.field;
     struct column *column = &target->def->columns[target->near_miss.column];
     bool has_values = false;
 
-    if ((!has_batch || targets->hides_moves) &&
-        !catalog->has_values(catalog->arg, target->def, column, &has_values, err)) {
+    if (!catalog->has_values(catalog->arg, target->def, column, &has_values, err)) {
         return false;
     }
     if (has_values) {

@@ -15,10 +15,8 @@ bool near_miss_names(const char *a, const char *b);
 /* After row_make. True: target->near_miss has a column that isn't judged yet. */
 bool near_miss_find(const struct targets *targets, struct target *target, const struct row *row);
 
-/* ERR_SETTINGS: the column has values, which the job must not give up. `has_batch`: the table has
- * got rows from this job. */
+/* ERR_SETTINGS: the column has values, which the job must not give up. */
 MUST_CHECK bool near_miss_judge(const struct targets *targets, struct target *target,
-                                bool has_batch, const struct table_catalog *catalog,
-                                struct err *err);
+                                const struct table_catalog *catalog, struct err *err);
 
 #endif

@@ -50,7 +50,6 @@ struct target {
     struct {
         char *field; /* NULL = this run has found none (near_miss.h) */
         size_t column;
-        bool has_shared_batch; /* members may have written rows, which this ledger needn't know */
     } near_miss;
     /* A snapshot that would double the rows begins at an offset. These are that offset plus 1. */
     int64_t must_be_empty_at; /* this run has met one; 0 = none */

@@ -72,7 +72,7 @@ def test_a_near_miss_stops_also_while_its_column_is_empty(new_case, database, wh
     assert copy.rows("SELECT * FROM t") == [(1, "Bea", "z")]
 
 
-def test_the_first_upsert_ends_a_members_stop(new_case, database):
+def test_a_near_miss_stops_a_member_after_its_first_upsert_too(new_case, database):
     copy = Copy(new_case, database, "shared")
     copy.sql("CREATE TABLE t (id int PRIMARY KEY, first_name text, last_name text); INSERT INTO t VALUES (9, 'Ada', 'L')")
     copy.feed(1, "Bea")
@@ -80,8 +80,8 @@ def test_the_first_upsert_ends_a_members_stop(new_case, database):
     copy.settings[RENAME] = "firstName:first_name"
     copy.run()
     copy.case.feed(({"id": 2}, {"id": 2, "lastName": "M"}))
-    copy.run()
-    assert copy.rows("SELECT id FROM t ORDER BY 1") == [(1,), (2,), (9,)]
+    assert "would be erased" in copy.run(78)
+    assert copy.rows("SELECT id FROM t ORDER BY 1") == [(1,), (9,)]
 
 
 @EVERYWHERE
