@@ -115,8 +115,8 @@ static bool writer_find_columns(struct postgres_writer *writer, struct err *err)
         enum rows_role role = rows->roles != NULL ? (enum rows_role)rows->roles[i] : ROWS_VALUE;
         bool is_key = role == ROWS_KEY;
 
-        /* A table that follows a topic gets only the columns that it still has. */
-        if (column == NULL && (is_key || role == ROWS_MARK || !rows_have_op_column(rows))) {
+        /* For the other columns of output.table, the caller has decided what their loss means. */
+        if (column == NULL && (is_key || role == ROWS_MARK || rows->roles == NULL)) {
             return err_set(err, ERR_SETTINGS, 0, "the table %s has no column \"%s\"",
                            writer->def->name, name);
         }

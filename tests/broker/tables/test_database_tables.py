@@ -446,6 +446,10 @@ def test_sql_with_deletes_is_checked_and_upserts_only_its_columns(new_case, data
         case.until_end(78)
         assert words in case.service.log()
     pipeline.write_text(right)
+    assert case.service.run(failpoint="database-before-commit:kill") == -9, case.service.log_tail()
+    database.run("ALTER TABLE t RENAME cents TO cent")      # the staged rows must not go without it
+    case.until_end(78)
+    database.run("ALTER TABLE t RENAME cent TO cents")
     case.until_end()
     assert database.rows("SELECT * FROM t") == [(1, 0, "Oslo", 5)]
 
