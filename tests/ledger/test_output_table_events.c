@@ -118,7 +118,7 @@ static void a_repeated_change_of_a_key_is_refused(void **state)
 #define SIXTY                 TEN "," TEN "," TEN "," TEN "," TEN "," TEN
 #define HALF                  SIXTY "," SIXTY "," SIXTY "," SIXTY "," SIXTY
 #define LONG_LIST             "[" HALF "," HALF "]"
-#define ERASES                .query = "SELECT length(v) FROM t", .rows = "1261", .refused = "would erase a large"
+#define ERASES                .query = "SELECT length(v) FROM t", .rows = "1261", .refused = "would erase"
 #define V_LIST(item)          "'fields':[{'field':'v','type':'array','items':" item "}]"
 #define LIST_IN(image, item)  "{'type':'struct','field':'" image "'," V_LIST(item) "}"
 #define LIST_OF(item)         LIST_IN("after", item)

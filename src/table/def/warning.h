@@ -6,8 +6,8 @@
  *                            ▲                   │
  *                            └─── rolled back ───┘
  *
- * The metric, `status` and the page read the ledger's events. The ledger gets an event no later than
- * the table gets the rows, so a kill hides none.
+ * The metric, `status` and the page read the ledger's events. The ledger gets an event no later
+ * than the table gets the rows, so a kill hides none.
  *
  * The state belongs to the process, as the log does: a table has several definitions, and these
  * come and go. Main thread. */

@@ -107,7 +107,7 @@ static bool cutting_excludes(struct cutting *cutting, enum place place)
 
 /* ---- the walk ---- */
 
-/* Skips a byte order mark, as change_read does. Each text that gives a row must be readable here. */
+/* Skips a byte order mark, as change_read does. Each text that gives a row must be readable. */
 static yyjson_doc *cutting_read(const char *text, size_t size)
 {
     const size_t mark = text_mark(text, size);

@@ -36,8 +36,8 @@ bool coerce_is_base64(struct bytes value);
 
 /* Returns `value`, or its converted form, which may be in `room`. A value that can't be converted
  * is returned unchanged, for PostgreSQL to accept or refuse. `is_text`: the value was a string,
- * even if it looks like a number. The user's SQL may give a time with two readings. That becomes a text
- * which PostgreSQL refuses. */
+ * even if it looks like a number. The user's SQL may give a time with two readings. That becomes a
+ * text which PostgreSQL refuses. */
 struct bytes coerce_value(const struct table_def *def, struct column *column, struct bytes value,
                           bool is_text, struct buffer *room);
 
