@@ -64,9 +64,8 @@ enum {
     FLAG_UPDATE = 'x',      /* after the flags of all values: the row should be in the table */
 };
 
-/* A statement that can't do what a row asks for fails with this text in its error. One of these
+/* A statement that can't do what a row asks for fails with REFUSAL in its error. One of these
  * letters follows, or the position of a FLAG_UNAVAILABLE in a new row, from 1 on. */
-#define REFUSAL "oncesink refuses a row: "
 enum {
     REFUSAL_NO_EQUAL = 'e',
     REFUSAL_TRUNCATE = 't',

@@ -95,8 +95,8 @@ static char *version_guard_compare(const struct version_guard *guard, const char
     strbuf_add(&all,
                guard->is_ledger ? " ELSE json_type('0', '" TWO_LENGTHS
                                   "' || length(%s) || ' characters') END"
-                                : " ELSE pg_catalog.normalize('', '" TWO_LENGTHS
-                                  "' || length(%s) || ' characters') = '' END",
+                                : " ELSE ('" REFUSAL TWO_LENGTHS
+                                  "' || length(%s) || ' characters')::integer = 0 END",
                old.text);
     version_sql_deinit(&new);
     version_sql_deinit(&old);

@@ -5,6 +5,9 @@
 
 #include "table/def/table_def.h"
 
+/* Begins the text of an error that one of the job's statements raises in PostgreSQL. */
+#define REFUSAL "oncesink refuses a row: "
+
 struct version_guard {
     const struct column *parts[COLUMN_SOURCES]; /* the kafka_* columns; NULL = not written */
     const struct column *version;               /* output.table.version; NULL = none */
