@@ -105,7 +105,7 @@ static bool text_depends_on_today(const char *text)
 }
 
 /* A column without a zone gets UTC (coerce.h). But stored keys have the text's own clock, also
- * those of a unique index. */
+ * those of a unique index, and so have stored versions. */
 static const char *doubt_offset(const struct cell_reading *reading, struct bytes text)
 {
     const struct field_type *type = reading->field.type;
@@ -119,13 +119,15 @@ static const char *doubt_offset(const struct cell_reading *reading, struct bytes
                "column a timestamptz";
     }
     if (reading->is_given ||
-        !(reading->in_key || table_def_is_in_key(reading->rules->def, reading->column))) {
+        !(reading->in_key ||
+          coerce_keeps_clock(reading->rules->def, reading->rules->settings, reading->column))) {
         return NULL;
     }
-    return doubt_ask_for_type(reading,
-                              "a key with an offset from UTC, for a column without a time zone. To "
-                              "keep its clock, as stored rows have it (else timestamp), set",
-                              "local-timestamp-millis");
+    return doubt_ask_for_type(
+        reading,
+        "a key or version with an offset from UTC, for a column without a time "
+        "zone. To keep its clock, as stored rows have it (else timestamp), set",
+        "local-timestamp-millis");
 }
 
 static const char *doubt_time_text(const struct cell_reading *reading, struct bytes text)

@@ -140,6 +140,13 @@ const char *coerce_doubt_in(struct bytes value)
     return NULL;
 }
 
+bool coerce_keeps_clock(const struct table_def *def, const struct table_settings *settings,
+                        const struct column *column)
+{
+    return table_def_is_in_key(def, column) || (settings != NULL && settings->version != NULL &&
+                                                strcmp(settings->version, column->name) == 0);
+}
+
 static struct bytes convert_time(const struct coercion *coercion, struct buffer *room)
 {
     const enum column_kind kind = coercion->column->kind;
@@ -162,10 +169,9 @@ static struct bytes convert_time(const struct coercion *coercion, struct buffer 
     if (kind == COLUMN_TIME || kind == COLUMN_INTERVAL) {
         return value;
     }
-    /* A key keeps its clock: stored rows have that. */
     if (logical_type_put_signed_year(value, room) ||
         (kind == COLUMN_TIMESTAMP && logical_type_find_offset(value) != NULL &&
-         !table_def_is_in_key(coercion->def, coercion->column) &&
+         !coerce_keeps_clock(coercion->def, settings, coercion->column) &&
          logical_type_put_utc(value, room))) {
         return room_bytes(room);
     }

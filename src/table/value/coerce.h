@@ -4,7 +4,7 @@
  *     column                    value             gets
  *     integer                   7.0               7
  *     timestamp, timestamptz    a whole number    that many milliseconds after 1970
- *     timestamp, unless a key   14:00+02:00       12:00, which is UTC
+ *     timestamp                 14:00+02:00       12:00 (UTC), unless coerce_keeps_clock
  *     date, timestamps          +10000-01-01      10000-01-01
  *     bytea                     base64            its bytes
  *     an array                  [1,2]             {1,2}, and each item as above
@@ -30,6 +30,11 @@ bool coerce_lacks_unit(enum column_kind kind, struct bytes value, bool is_text);
  * one of its readings. The answer ends with the option for output.database. */
 const char *coerce_doubt_time(const struct table_def *def, const struct table_settings *settings,
                               enum column_kind kind, struct bytes text);
+
+/* True: records are compared with what stored rows have in the column, as a key or a version.
+ * Earlier releases have stored a text's own clock in a `timestamp`. `settings` may be NULL. */
+bool coerce_keeps_clock(const struct table_def *def, const struct table_settings *settings,
+                        const struct column *column);
 
 /* True: a bytea gets the bytes that the value has in base64. */
 bool coerce_is_base64(struct bytes value);

@@ -222,3 +222,14 @@ def test_a_time_in_a_unique_index_does_not_lose_its_offset(new_case, database):
     case.service.settings["output.table.types"] = "at:timestamp"
     case.until_end()
     assert database.rows("TABLE t") == [(1, "2026-12-24T12:00:00")]
+
+
+def test_a_version_keeps_the_clock_that_stored_rows_have(new_case, database):
+    """Release 0.8 dropped the offset. In UTC, the newer record would look older than its row."""
+    database.run("CREATE TABLE t (id int PRIMARY KEY, at timestamp); INSERT INTO t VALUES (1, '2026-12-24 14:00')")
+    case = new_case({"in": 1}, **{"output.database": database.address, "output.table": "t", "output.table.version": "at"})
+    send(case, "in", [(1, {"at": "2026-12-24T14:30+02:00"})])
+    case.until_end(77)
+    case.service.settings["output.table.types"] = re.search(r"output.table.types = ([^)]*)", case.service.log())[1]
+    case.until_end()
+    assert database.rows("TABLE t") == [(1, "2026-12-24T14:30:00")]
