@@ -324,7 +324,7 @@ static bool moves_check_rules(const struct moves *moves, struct err *err)
 
 /* With key.format = string, a key that is a JSON object or has quotes gets another form. A table
  * that was filled with that format has such keys whole. In any other table they look like plain
- * ones, so each row counts. */
+ * ones, so each row counts. But a column for integers refuses such a key. */
 static bool moves_check_key_form(const struct moves *moves, const struct column *column,
                                  struct err *err)
 {
@@ -365,6 +365,7 @@ static bool moves_check_keys(const struct moves *moves, struct err *err)
             const struct column *column = &def->columns[key->columns[i]];
 
             ok = (column->source != FROM_FIELD && column->source != FROM_KEY) ||
+                 (column->kind == COLUMN_INTEGER && !moves->had_string_keys) ||
                  moves_check_key_form(moves, column, err);
         }
     }

@@ -149,10 +149,11 @@ def test_only_another_table_is_told_of_not_another_way_to_name_it(new_job):
     assert "moves no earlier rows" in job.service.log()
 
 
-@pytest.mark.parametrize("key, first, then, stops", [
-    ("a", "plain", "string", True), ("a", "string", "plain", False), ({"id": "a"}, "string", "plain", True)])
-def test_another_format_of_keys_stops_if_it_may_miss_a_row(new_job, database, key, first, then, stops):
-    job = new_job("id text PRIMARY KEY, n int", UPSERTS | {"key.format": first}, [(key, {"n": 5})])
+@pytest.mark.parametrize("kind, key, first, then, stops", [
+    ("text", "a", "plain", "string", True), ("text", "a", "string", "plain", False), ("text", {"id": "a"}, "string", "plain", True),
+    ("int", "1", "plain", "string", False)])
+def test_another_format_of_keys_stops_if_it_may_miss_a_row(new_job, database, kind, key, first, then, stops):
+    job = new_job(f"id {kind} PRIMARY KEY, n int", UPSERTS | {"key.format": first}, [(key, {"n": 5})])
     job.until_end()
     job.feed((key, {"n": 6}))
     job.service.settings["key.format"] = then
