@@ -199,6 +199,7 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     }
     fits = fits && alter_check_values(&target->alter, target->def, change, row);
     if (fits) {
+        table_run_note_reset(table_run, topic, change);
         output_table_check_topics(table_run->targets, topic, row);
         output_table_follow_repeats(table_run->run, &table_run->tombstones, topic, change, row);
     }
@@ -305,8 +306,11 @@ bool table_run_init(struct table_run *table_run, struct output_table *table, str
     struct targets *targets = table->targets;
     bool ok = true;
 
-    *table_run = (struct table_run){
-        .sqlite = table->sqlite, .run = run, .targets = targets, .is_dry = table->is_dry};
+    *table_run = (struct table_run){.sqlite = table->sqlite,
+                                    .run = run,
+                                    .targets = targets,
+                                    .resets = &table->resets,
+                                    .is_dry = table->is_dry};
     table_run->inputs = mem_array(definition->input_count, sizeof(*table_run->inputs));
     for (size_t i = 0; i < definition->input_count; i++) {
         table_run->inputs[i] = targets_find_topic(targets, definition->inputs[i].topic);
@@ -449,6 +453,7 @@ bool output_table_run(struct output_table *table, struct batch_run *run, struct 
     if (table->run != NULL && table->run->taken != run->limit) {
         output_table_drop(table); /* the batch has more records by now */
     }
+    strlist_deinit(&table->resets.due);
     batch_run_begin(run, &(struct rows){0});
     ok = table->run != NULL || table_run_begin(table, run, err);
     if (ok && table->sqlite != NULL) {

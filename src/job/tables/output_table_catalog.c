@@ -214,6 +214,8 @@ void output_table_close(struct output_table *table)
     }
     sqlite_tables_close(table->sqlite);
     targets_free(table->targets);
+    strlist_deinit(&table->resets.due);
+    strlist_deinit(&table->resets.harmless);
     free(table->ends);
     free(table);
 }

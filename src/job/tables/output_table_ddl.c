@@ -151,6 +151,87 @@ static bool table_run_meet_snapshot(struct table_run *table_run, struct topic_ta
     return target->run_records > 0;
 }
 
+/* ---- an update that would reset an excluded column ---- */
+
+static bool column_is_excluded(const struct table_def *def, size_t index)
+{
+    return field_map_spares(def, index) && def->columns[index].generation == GENERATED_NEVER;
+}
+
+/* Some updates are a delete and an insert, which can't take along what no statement names. SQLite's
+ * copy of a moved row has all columns. PostgreSQL isn't asked for a sample. */
+void table_run_note_reset(struct table_run *table_run, const struct topic_target *topic,
+                          const struct change *change)
+{
+    const struct table_def *def = topic->target->def;
+    const enum row_op op = table_run->row.op;
+    struct resets *resets = table_run->resets;
+    bool does_reset = false;
+
+    if (topic->map == NULL || op == ROW_WRITE ||
+        (!def->dialect->is_ledger && batch_run_is_sample(table_run->run))) {
+        return;
+    }
+    if (op == ROW_REPLACE || (op == ROW_DELETE && change->new_key.json != NULL) ||
+        (op == ROW_MOVE && def->parts[FROM_DELETED] != NULL && !def->dialect->is_ledger)) {
+        for (size_t i = 0; i < def->count; i++) {
+            does_reset |= column_is_excluded(def, i);
+        }
+    }
+    if (does_reset && resets->batch != table_run->run->batch->number) {
+        strlist_deinit(&resets->harmless);
+        resets->batch = table_run->run->batch->number;
+    }
+    if (does_reset && !strlist_has(&resets->harmless, topic->topic)) {
+        strlist_add_once(&resets->due, mem_text(topic->topic));
+        table_run->needs_ddl = true;
+    }
+}
+
+/* A new row gets the default, so a constant one is no loss. A function may have side effects. */
+static bool column_check_reset(const struct table_def *def, const struct column *column,
+                               const struct table_catalog *catalog, struct err *err)
+{
+    const char *preset = column->default_expr;
+    struct column probe = *column;
+    bool has_values = false;
+    bool ok;
+
+    probe.sql_name = mem_print("nullif(CAST(%s AS text), CAST((%s) AS text))", column->sql_name,
+                               preset != NULL && strchr(preset, '(') == NULL ? preset : "NULL");
+    ok = catalog->has_values(catalog->arg, def, &probe, &has_values, err);
+    free(probe.sql_name);
+    return ok && (!has_values ||
+                  err_set(err, ERR_DECISION, 0,
+                          "%s: an update without a key, or of a key, becomes a new row, which "
+                          "would lose its value in the excluded column %s. If you need that "
+                          "column's values, first copy them to another table. Run: ALTER TABLE %s "
+                          "DROP COLUMN %s;",
+                          def->name, column->name, def->root_name, column->sql_name));
+}
+
+bool output_table_judge_resets(struct output_table *table, const struct table_catalog *catalog,
+                               struct err *err)
+{
+    struct resets *resets = &table->resets;
+
+    for (size_t at = 0; at < resets->due.count; at++) {
+        const struct topic_target *topic =
+            targets_find_topic(table->targets, resets->due.items[at]);
+        struct table_def *def = topic->target->def;
+
+        for (size_t i = 0; def != NULL && i < def->count; i++) {
+            def->map = topic->map;
+            if (column_is_excluded(def, i) &&
+                !column_check_reset(def, &def->columns[i], catalog, err)) {
+                return err_about(err, topic->topic);
+            }
+        }
+        strlist_add_once(&resets->harmless, mem_text(topic->topic));
+    }
+    return true;
+}
+
 /* ---- a key that has gained fields ---- */
 
 bool table_run_ends_before(struct table_run *table_run, const struct change *change, size_t record)

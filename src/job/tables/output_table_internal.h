@@ -6,7 +6,15 @@
 #include "sql/tables/sqlite_table.h"
 #include "table/target/fk_order.h"
 
+/* The topics whose updates would reset an excluded column in one batch. */
+struct resets {
+    int64_t batch;
+    struct strlist due;      /* the last run has ended for them */
+    struct strlist harmless; /* their tables have no value to lose */
+};
+
 struct output_table {
+    struct resets resets;
     struct ledger *ledger;
     struct targets *targets;
     struct sqlite_tables *sqlite; /* NULL = the tables are PostgreSQL's */
@@ -19,6 +27,7 @@ struct table_run {
     struct sqlite_tables *sqlite; /* NULL = the rows are for PostgreSQL */
     struct batch_run *run;
     struct targets *targets;
+    struct resets *resets;
     struct topic_target **inputs; /* of each input topic */
     struct row row;
     struct rows rows; /* the outbox gets them at the run's end */
@@ -106,6 +115,15 @@ void table_run_note_extras(struct table_run *table_run, const struct topic_targe
  * delete is skipped, and a record without fields is set aside. */
 MUST_CHECK bool table_run_note_missing(struct table_run *table_run, struct target *target,
                                        const struct change *change, size_t record, struct err *err);
+
+/* After row_make has succeeded. If the row would reset an excluded column, the run ends as for DDL,
+ * once in each batch. */
+void table_run_note_reset(struct table_run *table_run, const struct topic_target *topic,
+                          const struct change *change);
+
+/* After such a run. ERR_DECISION: some row has a value in that column. */
+MUST_CHECK bool output_table_judge_resets(struct output_table *table,
+                                          const struct table_catalog *catalog, struct err *err);
 
 /* Events with the old key need the old primary key to find their rows. So the batch ends before the
  * first event with the new key, but keeps those with the old one that other partitions still have.

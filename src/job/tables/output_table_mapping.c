@@ -216,5 +216,5 @@ bool output_table_judge_near_misses(struct output_table *table, const struct tab
              near_miss_judge(table->targets, target, catalog, err) || target_blame(target, err);
         ok = ok && target_check_empty(target, catalog, err);
     }
-    return ok;
+    return ok && output_table_judge_resets(table, catalog, err);
 }

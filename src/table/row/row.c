@@ -227,33 +227,6 @@ static bool make_truncation(struct row_builder *builder)
     return row_builder_fill_deletion(builder, builder->row->cells);
 }
 
-/* Some updates are a delete and an insert, which can't take along what no statement names. SQLite's
- * copy of a moved row has all columns. */
-static bool check_excluded_columns(const struct row_builder *builder)
-{
-    const struct table_def *def = builder->def;
-    struct row *row = builder->row;
-    const bool is_anew =
-        row->op == ROW_REPLACE ||
-        (row->op == ROW_DELETE && builder->change->new_key.json != NULL) ||
-        (row->op == ROW_MOVE && def->parts[FROM_DELETED] != NULL && !def->dialect->is_ledger);
-
-    for (size_t i = 0; is_anew && i < def->count; i++) {
-        const struct column *column = &def->columns[i];
-
-        if (field_map_spares(def, i) && column->generation == GENERATED_NEVER) {
-            return row_refuse_table(row,
-                                    "%s: an update %s becomes a new row, which would lose its "
-                                    "value in the excluded column %s. If that column has values of "
-                                    "your own, first copy them to another table. Run: ALTER TABLE "
-                                    "%s DROP COLUMN %s;",
-                                    def->name, row->key == NULL ? "without a key" : "of a key",
-                                    column->name, def->root_name, column->sql_name);
-        }
-    }
-    return true;
-}
-
 static bool make_without_key(struct row_builder *builder)
 {
     struct row *row = builder->row;
@@ -273,7 +246,7 @@ static bool make_without_key(struct row_builder *builder)
         }
         row_builder_match(builder, &builder->change->row);
     }
-    return row_builder_fill_values(builder) && check_excluded_columns(builder);
+    return row_builder_fill_values(builder);
 }
 
 static bool keys_are_equal(const struct row *row)
@@ -452,5 +425,5 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
         row_builder_may_hit_newer(&builder)) {
         return row_builder_refuse(&builder, "delete", ROW_NO_AGE);
     }
-    return row->op == ROW_WRITE || check_excluded_columns(&builder);
+    return true;
 }

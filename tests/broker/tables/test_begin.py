@@ -1,5 +1,6 @@
 """A job doesn't begin to fill a table whose rows would be wrong. After what its message advises, it finishes."""
 
+import json
 import re
 import subprocess
 
@@ -185,3 +186,25 @@ def test_a_cascade_of_the_ledger_needs_a_trigger(new_case, action, left):
         sql.write(re.search("Add this to pipeline.sql: (.*)", case.service.log())[1])
     case.until_end()
     assert case.rows("SELECT parent FROM child") == left
+
+
+@EVERYWHERE
+@pytest.mark.parametrize("default", ["", "DEFAULT '***'"])
+def test_an_update_without_a_key_stops_only_if_an_excluded_column_has_values(line, default):
+    def update(old):
+        event = {"op": "u", "before": {"id": 1, "v": old, "pin": "x"}, "after": {"id": 1, "v": old + 1, "pin": "x"}, "source": {}}
+        line.send((None, json.dumps(event).encode()))
+
+    line.run()
+    line.execute(f"CREATE TABLE t (id int, v int, pin text {default}); INSERT INTO t (id, v) VALUES (1, 1)")
+    line.flags.append("-Xoutput.table.exclude=pin")
+    update(1)
+    update(2)
+    line.run("-Xbatch.max.records=1")
+    assert rows(line) == [(1, 3)]
+    line.execute("UPDATE t SET pin = 'own'")
+    update(3)
+    assert "in the excluded column pin" in line.call("oncesinkd", "--check=brokers", code=77)
+    line.execute(re.findall(r"Run: (.*)", line.run(code=77))[-1])
+    line.run()
+    assert rows(line) == [(1, 4)]
