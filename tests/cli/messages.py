@@ -161,10 +161,9 @@ def faults_of_tests(top: pathlib.Path, texts: str) -> Iterator[str]:
                 yield f"{file.name}:{line}: no message says: {words}"
 
 
-def table_of(top: pathlib.Path) -> dict[str, str | None]:
-    """The rows of table/def/warning.c, each with its name; None: it has no metric."""
-    rows = re.findall(r'\[(WARN_\w+)\] = \{"(.*?)",\s+WARNING_(\w+)_METRIC', (top / "src/table/def/warning.c").read_text())
-    return {warning: None if metric == "NO" else name for warning, name, metric in rows}
+def table_of(top: pathlib.Path) -> dict[str, str]:
+    """The warnings of table/def/warning.c, each with its name."""
+    return dict(re.findall(r'\[(WARN_\w+)\] = "(.*?)"', (top / "src/table/def/warning.c").read_text()))
 
 
 def faults(top: pathlib.Path) -> Iterator[str]:
