@@ -42,6 +42,18 @@ struct sqlite_tables {
     struct sqlite_sort sort;
 };
 
+/* One table, while a row is written. */
+struct sqlite_writer {
+    struct user_sql *sql;
+    const struct table_settings *settings;
+    struct table_def *def;
+    struct sqlite_table *table;
+    void **written;
+};
+
+/* The caller frees it. */
+char *sqlite_statement_text(const struct sqlite_writer *writer, enum table_statement which);
+
 /* [txn] Before user_sql_enter_run. sqlite_sort_deinit drops the rows that still wait. */
 MUST_CHECK bool sqlite_sort_begin(struct sqlite_tables *tables, const struct batch_run *run,
                                   struct err *err);
