@@ -47,7 +47,7 @@ struct database {
     char *mapping; /* of database_agree_on_mapping; NULL before, and without output.table */
     bool is_shared;
     bool is_altered_for_staged;
-    bool has_lost_column; /* a table lacks a column of the batch's rows */
+    bool has_changed_column; /* a column of the batch's rows is gone, or has another type */
     bool has_noted_tables;
     int64_t watch_ms;      /* job clock: when database_watch_group is due next */
     size_t watched_inputs; /* how many partitions the job had at its last look */

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "job/stage/pipeline.h"
+#include "job/tables/output_table_staged.h"
 #include "ledger/ledger_database.h"
 #include "table/target/target_begin.h"
 #include "table/value/nul.h"
@@ -58,6 +59,23 @@ static const char *table_find_lost_column(const struct postgres_rows *table)
     return NULL;
 }
 
+/* A column may have got another type since this process made the rows. Then they must be made
+ * again. An earlier process' rows have been judged by database_take_back_outdated. */
+static bool database_check_types(struct database *database, const struct postgres_rows *table,
+                                 struct err *err)
+{
+    const struct job *job = database->job;
+    const char *column = output_table_find_retyped(job->pipeline->table, table->rows, table->def);
+
+    if (column == NULL || job->active.recovered || job->active.plan.range_count == 0) {
+        return true;
+    }
+    database->has_changed_column = true;
+    return err_set(err, database->is_shared ? ERR_TEMPORARY : ERR_DECISION, 0,
+                   "the column \"%s\" of %s has got another type since the rows were made", column,
+                   table->rows->name);
+}
+
 static bool batch_tables_init(struct batch_tables *tables, struct database *database,
                               struct database_refused *refused, struct err *err)
 {
@@ -98,7 +116,8 @@ static bool batch_tables_init(struct batch_tables *tables, struct database *data
     for (size_t i = 0; ok && i < tables->count; i++) {
         tables->items[i].def = postgres_tables_peek(&database->tables, names[i]);
         tables->items[i].has_other_mapping |= table_find_lost_column(&tables->items[i]) != NULL;
-        if (tables->items[i].def != NULL) {
+        ok = database_check_types(database, &tables->items[i], err);
+        if (ok && tables->items[i].def != NULL) {
             ok = !table_gets_emptied(&tables->items[i]) ||
                  postgres_job_find_other(database->postgres, database->job->runtime.config,
                                          tables->items[i].def->postgres.id,
@@ -146,7 +165,7 @@ static bool database_write_table(struct database *database, const struct postgre
                 "the batch needs its table as it was: give %s its column \"%s\" back, until these "
                 "rows are written",
                 table->rows->name, lost);
-        database->has_lost_column = database->job->active.plan.range_count > 0;
+        database->has_changed_column = database->job->active.plan.range_count > 0;
         return database_refused_add_table(refused, table->left_out, err);
     }
     if (table->has_other_mapping) {

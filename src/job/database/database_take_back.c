@@ -16,6 +16,7 @@
 #include "job/core/keeper_ledger.h"
 #include "job/core/topics_inputs.h"
 #include "job/database/database_progress.h"
+#include "job/tables/output_table_staged.h"
 #include "ledger/ledger_database.h"
 #include "ledger/ledger_edit.h"
 
@@ -173,12 +174,43 @@ static bool take_back_has_rows(const struct job *job)
 
 /* ---- rows that are outdated ---- */
 
+/* A table has other types than the rows were made for, or output.alter.columns is about to give it
+ * such types. */
+static bool take_back_ask_of_types(struct database *database, void *is_retyped_out, struct err *err)
+{
+    const struct rows *rows = &database->job->active.outbox.rows;
+    const struct output_table *table = database->job->pipeline->table;
+    const struct targets *targets = output_table_targets(table);
+    const char **names = mem_array(rows->table_count, sizeof(*names));
+    bool is_retyped = false;
+    bool ok;
+
+    for (size_t i = 0; i < rows->table_count; i++) {
+        names[i] = rows->tables[i].name;
+    }
+    ok = database_reach(database, err) &&
+         postgres_tables_read(&database->tables, database->postgres, names, rows->table_count, err);
+    for (size_t i = 0; ok && i < rows->table_count; i++) {
+        const struct table_def *now = postgres_tables_peek(&database->tables, names[i]);
+
+        is_retyped |= output_table_find_retyped(table, &rows->tables[i], now) != NULL;
+    }
+    for (size_t i = 0; i < targets->count; i++) {
+        is_retyped |= targets->items[i]->alter.is_due;
+    }
+    *(bool *)is_retyped_out = is_retyped;
+    free((void *)names);
+    return ok;
+}
+
 bool database_take_back_outdated(struct job *job, struct err *err)
 {
+    const struct patience patience = loop_patience(&job->runtime.loop, -1);
     const struct rows *rows = &job->active.outbox.rows;
     const struct targets *targets;
     const char *obstacle = NULL;
     bool is_other = false;
+    bool is_retyped = false;
     bool is_lacking = false;
 
     if (!take_back_has_rows(job) || job->pipeline->table == NULL) {
@@ -188,12 +220,21 @@ bool database_take_back_outdated(struct job *job, struct err *err)
     for (size_t i = 0; i < rows->table_count; i++) {
         is_other |= rows->tables[i].count > 0 && rows->tables[i].mapping_id != targets->mapping_id;
     }
-    if ((is_other && !take_back_is_lacking(job, &is_lacking, err)) ||
+    postgres_wait_with(job->database->postgres, patience);
+    if (!is_other && (!output_table_recall(job->pipeline->table, &job->active.plan, err) ||
+                      !database_keep_trying(job->database, take_back_ask_of_types, &is_retyped,
+                                            &patience, err))) {
+        return database_take_back(job, err);
+    }
+    if (((is_other || is_retyped) && !take_back_is_lacking(job, &is_lacking, err)) ||
         (is_lacking && !staged_find_obstacle(job, true, &obstacle, err))) {
         return false;
     }
     return !is_lacking || obstacle != NULL ||
-           take_back(job, "its rows were made with another mapping", err);
+           take_back(job,
+                     is_other ? "its rows were made with another mapping"
+                              : "its rows were made for other column types",
+                     err);
 }
 
 /* ---- rows that are refused ---- */
@@ -209,8 +250,8 @@ bool database_take_back(struct job *job, struct err *err)
     if (!take_back_has_rows(job) || (why.kind != ERR_DECISION && why.kind != ERR_SETTINGS)) {
         return false;
     }
-    may_fit = job->active.recovered || job->database->has_lost_column;
-    job->database->has_lost_column = false;
+    may_fit = job->active.recovered || job->database->has_changed_column;
+    job->database->has_changed_column = false;
     is_wanted = may_fit || stage_pause_is_possible(job, &why);
     records_deinit(&job->active.records); /* they are read again */
     if (!take_back_is_lacking(job, &is_lacking, err) || !is_lacking) {

@@ -4,6 +4,7 @@ import signal
 
 import pytest
 
+from events import BIGINT, INT, TEXT, Table
 from job import MODES
 from recover import follow, recover
 from service import wait_until
@@ -297,3 +298,33 @@ def test_staged_rows_are_kept_if_the_input_has_lost_their_records(new_copy, data
     database.run("ALTER TABLE t RENAME b TO a")
     case.until_end()
     assert values(database, "t") == [1, 2]
+
+
+@pytest.mark.parametrize("altered_by", ["user", "job"])
+def test_refused_rows_are_made_again_for_a_columns_new_type(new_copy, database, altered_by):
+    database.run("CREATE TABLE t (id int PRIMARY KEY, doc jsonb, q int)")
+    case = new_copy("t")
+    case.service.settings.update({"input.topics": f"^{case.name}-t$", "output.table.key": "key"})
+    case.feed(Table(doc=TEXT | {"name": "io.debezium.data.Json"}, q=INT).event(1, "{}", 1), topic="t")
+    case.until_end()
+    case.feed(Table(doc=TEXT, q=BIGINT).event(1, "hello", 5000000000, op="u"), topic="t")
+    case.until_end(77)
+    if altered_by == "user":
+        database.run("ALTER TABLE t ALTER doc TYPE text, ALTER q TYPE bigint")
+    else:
+        case.service.settings["output.alter.columns"] = "true"
+    case.until_end()
+    assert database.rows("SELECT doc #>> '{}', q FROM (SELECT to_jsonb(doc) AS doc, q FROM t) t") == [("hello", 5000000000)]
+
+
+def test_rows_that_wait_are_made_again_for_a_columns_new_type(new_copy, database):
+    database.run("CREATE TABLE t (a text)")
+    case = new_copy("t")
+    case.service.start()
+    feed(case, ["t"], ["1"])
+    database.await_rows("TABLE t", [("1",)])
+    with database.holding("UPDATE oncesink_job SET batch = batch", then="ALTER TABLE t ALTER a TYPE jsonb USING to_jsonb(a)"):
+        feed(case, ["t"], ["true"])
+        wait_until(case.service.in_doubt)
+    database.await_rows("SELECT jsonb_typeof(a) FROM t", [("string",), ("string",)])
+    case.service.stop()
