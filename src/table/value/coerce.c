@@ -21,6 +21,10 @@ static const char NO_ORDER[] = "the day or the month may come first. For the day
                                "to output.database: options=-cDateStyle%3DDMY";
 static const char NO_ZONE[] = "a time without a zone, and the server isn't on UTC. For UTC (else "
                               "the zone's name), add to output.database: options=-cTimeZone%3DUTC";
+static const char TWO_ZONES[] = "its zone's name has several meanings. Send an offset such as "
+                                "+02:00, or convert it in SQL";
+static const char LOST_ZONE[] = "the column has no time zone, and the value names one. Make the "
+                                "column a timestamptz";
 
 /* A value on its way to a column. */
 struct coercion {
@@ -110,6 +114,86 @@ static bool time_begins_with_day_or_month(struct bytes text)
            memchr("./- ", text.at[size], 4) != NULL && isdigit((unsigned char)text.at[size + 1]);
 }
 
+/* The first word that follows the clock, or `after` if that isn't empty. Empty = there is none. */
+static struct bytes time_next_word(struct bytes text, struct bytes after)
+{
+    const char *end = text.at + text.size;
+    const char *at;
+    int64_t size = 0;
+
+    /* The usual 12:00:00Z needs no search. */
+    if (text.size < 2 || (end[-1] == 'Z' && isdigit((unsigned char)end[-2]))) {
+        return (struct bytes){0};
+    }
+    at = after.size > 0 ? after.at + after.size : memchr(text.at, ':', (size_t)text.size);
+    if (at == NULL || (after.size == 0 && (at == text.at || !isdigit((unsigned char)at[-1])))) {
+        return (struct bytes){0};
+    }
+    while (at < end && !isalpha((unsigned char)*at)) {
+        at++;
+    }
+    while (at + size < end && isalpha((unsigned char)at[size])) {
+        size++;
+    }
+    return (struct bytes){.at = at, .size = size};
+}
+
+/* `list` has words with a blank behind each. Only the first three letters count. */
+static bool word_is_in(struct bytes word, const char *list)
+{
+    const size_t size = word.size < 3 ? (size_t)word.size : 3;
+
+    for (const char *at = list; *at != '\0'; at = strchr(at, ' ') + 1) {
+        if (strncasecmp(at, word.at, size) == 0 && at[size] == ' ') {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* As EST+2. PostgreSQL reads that by POSIX, where + is west. Etc/GMT+2 is a name, and means so. */
+static bool word_has_offset(struct bytes text, struct bytes word)
+{
+    const char *next = word.at + word.size;
+
+    return word.at[-1] != '/' && next < text.at + text.size && (*next == '+' || *next == '-');
+}
+
+/* PostgreSQL drops a zone's name for a timestamp, and takes IST for Israel's. */
+static const char *time_doubt_zone(enum column_kind kind, struct bytes text)
+{
+    static const char HARMLESS[] = "z ut utc gmt zul etc am pm ad bc at on jan feb mar apr may jun "
+                                   "jul aug sep oct nov dec mon tue wed thu fri sat sun ";
+
+    for (struct bytes word = {0}; (word = time_next_word(text, word)).size > 0;) {
+        if (word_is_in(word, HARMLESS)) {
+            continue;
+        }
+        if (kind == COLUMN_TIMESTAMP) {
+            return LOST_ZONE;
+        }
+        return word_has_offset(text, word) || (word.size == 3 && word_is_in(word, "ist cst ast "))
+                   ? TWO_ZONES
+                   : NULL;
+    }
+    return NULL;
+}
+
+/* Appends the text with +02:00 for GMT+02:00 or UTC+02:00. False: it has no such zone. */
+static bool time_put_bare_offset(struct bytes text, struct buffer *out)
+{
+    for (struct bytes word = {0}; (word = time_next_word(text, word)).size > 0;) {
+        if (word_has_offset(text, word) && word_is_in(word, "ut utc gmt ")) {
+            const char *sign = word.at + word.size;
+
+            buffer_put(out, text.at, (size_t)(word.at - text.at));
+            buffer_put(out, sign, (size_t)(text.at + text.size - sign));
+            return true;
+        }
+    }
+    return false;
+}
+
 const char *coerce_doubt_time(const struct table_def *def, const struct table_settings *settings,
                               enum column_kind kind, struct bytes text)
 {
@@ -125,12 +209,12 @@ const char *coerce_doubt_time(const struct table_def *def, const struct table_se
     if (!settings->names_time_zone && time_lacks_zone(def, kind, text)) {
         return NO_ZONE;
     }
-    return NULL;
+    return kind == COLUMN_DATE ? NULL : time_doubt_zone(kind, text);
 }
 
 const char *coerce_doubt_in(struct bytes value)
 {
-    static const char *const DOUBTS[] = {NO_UNIT, NO_ORDER, NO_ZONE};
+    static const char *const DOUBTS[] = {NO_UNIT, NO_ORDER, NO_ZONE, TWO_ZONES, LOST_ZONE};
 
     for (size_t i = 0; value.size > 0 && i < COUNT(DOUBTS); i++) {
         if (memmem(value.at, (size_t)value.size, DOUBTS[i], strlen(DOUBTS[i])) != NULL) {
@@ -162,6 +246,12 @@ static struct bytes convert_time(const struct coercion *coercion, struct buffer 
         doubt = NO_UNIT;
     } else if (settings != NULL && (coercion->is_text || !rows_looks_like_number(value))) {
         doubt = coerce_doubt_time(coercion->def, settings, kind, value);
+    }
+    if (doubt == NULL && kind != COLUMN_INTERVAL && time_put_bare_offset(value, room)) {
+        if (kind != COLUMN_TIMESTAMP || logical_type_find_offset(value) == NULL) {
+            return room_bytes(room);
+        }
+        doubt = LOST_ZONE;
     }
     if (doubt != NULL) {
         return (struct bytes){.at = doubt, .size = (int64_t)strlen(doubt)};

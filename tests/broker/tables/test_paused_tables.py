@@ -215,6 +215,21 @@ def test_options_that_are_pasted_one_by_one_all_count(new_copy, database):
     assert database.rows("SELECT day, at AT TIME ZONE 'UTC' AS utc FROM t") == [("2026-03-04", "2026-12-24T13:00:00")]
 
 
+def test_a_zone_arrives_with_its_meaning_or_its_record_is_bad(new_copy, database):
+    right = [("zoned", "10:00:00 GMT+02:00"), ("zoned", "10:00 UTC+2"), ("zoned", "3:00 AM gmt-0500"), ("zoned", "00:00 PST"),
+             ("zoned", "10:00 Europe/Paris"), ("zoned", "06:00 Etc/GMT+2"), ("zoned", "11:00 Europe/Istanbul"),
+             ("plain", "8:00 AM"), ("plain", "08:00:00 UTC"), ("plain", "08:00 GMT+00:00"), ("plain", "08:00 Etc/UTC")]
+    bad = [("zoned", "10:00 IST"), ("zoned", "10:00 EST+2"), ("plain", "10:00 PST"), ("plain", "10:00 AM Europe/Paris"),
+           ("plain", "10:00 UTC+2")]
+    database.run("CREATE TABLE t (zoned timestamptz, plain timestamp)")
+    case = new_copy("t", **{"on.bad.record": "set-aside"})
+    case.feed(*[(None, {field: f"2026-07-01 {time}"}) for field, time in right + bad],
+              (None, {"plain": "Wed Jul 01 08:00:00 GMT 2026"}), (None, {"zoned": "Wed Jul 01 10:00:00 GMT+02:00 2026"}), topic="t")
+    case.until_end()
+    assert database.rows("SELECT coalesce(zoned AT TIME ZONE 'UTC', plain) FROM t") == [("2026-07-01T08:00:00",)] * (len(right) + 2)
+    assert len(case.read("error")) == len(bad)
+
+
 # ── a batch that is taken back ──
 
 def test_a_refused_topic_can_be_excluded(new_copy, database):
