@@ -100,7 +100,10 @@ static void an_excluded_field_has_no_other_way_into_the_table(void **state)
 {
     (void)state;
     PLAY("(kafka_value)", SET(exclude, "c"), .rows = "", .refused = "gets all fields");
-    PLAY("(a, after)", SET(include, "a"), .rows = "", .refused = "gets all fields");
+    PLAY("(a, after)", SET(include, "a"), .records = {"- " INSERT("{'a':1,'c':2}")}, .rows = "",
+         .refused = "gets all fields");
+    PLAY("(after)", SET(exclude, "c"), .records = {"- {'after':{'c':2}}"}, .rows = "",
+         .refused = "gets all fields");
     PLAY("(payload)", SET(exclude, "c"), .records = {"- {'schema':null,'payload':{'c':1}}"},
          .rows = "", .refused = "would get the excluded fields");
     PLAY("(k TEXT PRIMARY KEY, a)", SET(exclude, "c"), .records = {"{'c':1} {'a':1}"}, .rows = "",
@@ -135,6 +138,70 @@ static void an_entry_with_a_table_s_name_is_also_a_path(void **state)
     (void)state;
     PLAY("(t, e)", SET(exclude, "t.e"), .records = {"- {'t':{'e':1},'e':2}"}, .rows = "'{}'|NULL");
     PLAY("(t, e)", SET(exclude, "$.t.e"), .records = {"- {'t':{'e':1},'e':2}"}, .rows = "'{}'|2");
+}
+
+static void plain_fields_named_before_and_after_go_with_an_exclusion(void **state)
+{
+    (void)state;
+    PLAY("(before, after, u)", SET(exclude, "u.e"),
+         .records = {"- {'before':'61','after':'0d','u':{'e':1}}"}, .rows = "'61'|'0d'|'{}'");
+}
+
+static void an_entry_in_another_tool_s_spelling_stops_and_names_the_right_one(void **state)
+{
+#define MISSES(entry, record, right)                                                               \
+    PLAY("(u, e)", SET(exclude, entry), .records = {"- " record}, .rows = "",                      \
+         .refused = "write: " right)
+    (void)state;
+    MISSES("u[].e", "{'u':[{'e':1}]}", "u[*].e");
+    MISSES("t.u[0].e", "{'u':[{'e':1}]}", "u[*].e");
+    MISSES("$.after.e", INSERT("{'e':1}"), "e");
+    MISSES("payload.after.u.e", INSERT("{'u':{'e':1}}"), "u.e");
+    MISSES("payload.e", "{'schema':null,'payload':{'e':1}}", "e");
+    MISSES("'t.e'", "{'e':1}", "t.e");
+    MISSES("\"e\"", "{'e':1}", "e");
+    MISSES("e  # GDPR", "{'e':1}", "e");
+    MISSES(".u.e", "{'u':{'e':1}}", "u.e");
+    MISSES("e u", "{'e':1,'u':2}", "e, u");
+#undef MISSES
+    PLAY("(e)", SET(exclude, "e#, e[0]"), .records = {"- {'e':1,'e#':2,'e[0]':3}"}, .rows = "1");
+    PLAY("(e)", SET(exclude, "e mail"), .records = {"- {'e':1}"}, .rows = "1");
+    PLAY("(e)", SET(exclude, "payload.e, after.e"), .records = {"- {'e':1}"}, .rows = "1");
+    PLAY("(e)", SET(exclude, "payload.e"), .records = {"- " INSERT("{'e':1}")}, .rows = "1");
+}
+
+#define MIGRATES(old, now) .is_one_by_one = true, .records = {"- " LOGGED(old), "- " LOGGED(now)}
+
+static void a_renamed_parent_of_an_excluded_field_stops(void **state)
+{
+#define PARENT MIGRATES("{'a':1,'d':{'c':1,'p':1}}", "{'a':2,'x':{'c':1,'p':1}}")
+    (void)state;
+    PLAY("(a, d, x)", SET(exclude, "d.c, d.p"), PARENT, .rows = "1|'{}'|NULL",
+         .refused = "d.c, d.p, orders.x.c");
+    PLAY("(a, d, x)", SET(exclude, "d.c, d.p, orders.x.c"), PARENT, .rows = "1|'{}'|NULL",
+         .refused = "orders.x.c, orders.x.p");
+    PLAY("(a, d, x)", SET(exclude, "d.c, d.p, orders.x.c, orders.x.p"), PARENT,
+         .rows = "1|'{}'|NULL; 2|NULL|'{}'");
+#undef PARENT
+}
+
+static void a_renamed_excluded_field_stops_though_its_name_is_used_again(void **state)
+{
+#define REUSED MIGRATES("{'a':1,'e':1,'n':1}", "{'a':2,'x':2,'n':2,'e':2}")
+    (void)state;
+    PLAY("(a, n, x)", SET(exclude, "e"), REUSED, .rows = "1|1|NULL", .refused = "and gained x");
+    PLAY("(a, n)", SET(exclude, "e, x"), REUSED, .rows = "1|1; 2|2");
+    PLAY("(a, x)", SET(exclude, "e"), MIGRATES("{'a':1,'e':1}", "{'a':2,'x':2,'e':2}"),
+         .rows = "1|NULL", .refused = "and gained x");
+    PLAY("(a, n)", SET(exclude, "e"), MIGRATES("{'e':1,'a':1,'n':1}", "{'n':2,'a':2}"),
+         .rows = "1|1", .refused = "and gained n");
+    PLAY("(a, x)", SET(exclude, "e"), MIGRATES("{'a':1,'e':1}", "{'a':2,'e':2,'x':2}"),
+         .rows = "1|NULL; 2|2");
+    PLAY("(a, n)", SET(exclude, "e"), MIGRATES("{'a':1,'e':1,'n':1}", "{'a':2,'n':2,'e':2}"),
+         .rows = "1|1; 2|2");
+    PLAY("(a, x)", SET(exclude, "e"), MIGRATES("{'a':1,'e':1}", "{'x':2,'e':2}"),
+         .rows = "NULL|2; 1|NULL");
+#undef REUSED
 }
 
 static void an_excluded_field_that_may_be_renamed_stops(void **state)
@@ -290,6 +357,10 @@ int main(void)
         cmocka_unit_test(an_excluded_field_has_no_other_way_into_the_table),
         cmocka_unit_test(a_path_excludes_a_nested_field),
         cmocka_unit_test(an_entry_with_a_table_s_name_is_also_a_path),
+        cmocka_unit_test(plain_fields_named_before_and_after_go_with_an_exclusion),
+        cmocka_unit_test(an_entry_in_another_tool_s_spelling_stops_and_names_the_right_one),
+        cmocka_unit_test(a_renamed_parent_of_an_excluded_field_stops),
+        cmocka_unit_test(a_renamed_excluded_field_stops_though_its_name_is_used_again),
         cmocka_unit_test(an_excluded_field_that_may_be_renamed_stops),
         cmocka_unit_test(an_entry_without_a_field_goes_on_and_a_misspelt_one_stops),
         cmocka_unit_test(two_fields_of_one_record_cannot_share_a_column),

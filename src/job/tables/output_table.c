@@ -17,6 +17,7 @@
 #include "table/row/jdbc.h"
 #include "table/row/later_events.h"
 #include "table/target/near_miss.h"
+#include "table/target/relatives.h"
 #include "table/target/target_begin.h"
 
 #include <yyjson.h>
@@ -161,6 +162,24 @@ static bool table_run_judge_retried(struct table_run *table_run, const struct ch
     return table_run->row.fault[0] == '\0';
 }
 
+/* Learns of the source's table. False: it may have another topic's excluded values. */
+static bool table_run_observe(struct table_run *table_run, struct topic_target *topic,
+                              const struct change *change)
+{
+    const struct config *config = table_run->targets->config;
+    const struct source_position since = topic->drift.source.since;
+    const bool is_first = !drift_is_known(&topic->drift);
+
+    drift_observe(&topic->drift, change, config->table.create_columns ? topic->target->def : NULL);
+    if (config->table.exclude == NULL ||
+        (topic->map->has_records && !is_first &&
+         !source_position_is_after(topic->drift.source.since, since))) {
+        return true;
+    }
+    return relatives_check(table_run->targets, topic, change, is_first,
+                           !table_run->is_dry && !config->group_share, &table_run->row);
+}
+
 /* Writes the record's row, or sets the record aside. Once DDL is needed the run will be rolled
  * back, so later records only add their missing columns. */
 static bool table_run_take(struct table_run *table_run, struct change *change, size_t at,
@@ -184,7 +203,9 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     if (target->def != NULL && settings->types == TABLE_TYPES_DEBEZIUM) {
         change->is_debezium = true;
     }
-    drift_observe(&topic->drift, change, settings->create_columns ? target->def : NULL);
+    if (!table_run_observe(table_run, topic, change)) {
+        return table_run_set_aside(table_run, record, row->fault, err);
+    }
     if (table_run_ends_before(table_run, change, record)) {
         return true;
     }

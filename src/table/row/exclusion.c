@@ -6,10 +6,12 @@
  * names with dots between, and compares that with the map's paths. */
 #include "table/row/exclusion.h"
 
+#include "base/count.h"
 #include "base/strbuf.h"
 #include "base/text.h"
 #include "config/config_format.h"
 #include "protocol/packed_headers.h"
+#include "table/row/exclusion_names.h"
 
 #include <strings.h>
 #include <yyjson.h>
@@ -152,6 +154,54 @@ static void cutting_put_field(struct cutting *cutting, yyjson_val *name, enum pl
     cutting->path.at[size] = '\0';
 }
 
+/* True: a part of an excluded path has this name. */
+static bool paths_have_name(const struct field_map *map, const char *name)
+{
+    const size_t size = strlen(name);
+
+    for (size_t i = 0; size > 0 && i < map->paths.count; i++) {
+        const char *path = map->paths.items[i];
+
+        for (const char *at = path; (at = strcasestr(at, name)) != NULL; at++) {
+            if ((at == path || at[-1] == '.') && (at[size] == '\0' || at[size] == '.')) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* Connect's schema, without the defaults of excluded fields: some rows have these values. */
+static void cutting_put_schema(struct cutting *cutting, yyjson_val *schema)
+{
+    const char *field = yyjson_get_str(yyjson_obj_get(schema, "field"));
+    yyjson_obj_iter names = yyjson_obj_iter_with(schema);
+    yyjson_arr_iter items = yyjson_arr_iter_with(schema);
+
+    if (!yyjson_is_ctn(schema) || cutting->depth >= DEPTH_MAX) {
+        cutting_copy(cutting, schema);
+        return;
+    }
+    cutting->depth++;
+    buffer_put(&cutting->out, yyjson_is_obj(schema) ? "{" : "[", 1);
+    for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
+        buffer_put(&cutting->out, ",", items.idx > 1 ? 1 : 0);
+        cutting_put_schema(cutting, item);
+    }
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        if (field != NULL && yyjson_equals_str(name, "default") &&
+            (paths_have_name(cutting->map, field) ||
+             mapping_excludes(&cutting->map->scope, field))) {
+            cutting->cuts++;
+        } else {
+            cutting_put_name(cutting, name);
+            cutting_put_schema(cutting, yyjson_obj_iter_get_val(name));
+        }
+    }
+    buffer_put(&cutting->out, yyjson_is_obj(schema) ? "}" : "]", 1);
+    cutting->depth--;
+}
+
 static void cutting_put_object(struct cutting *cutting, yyjson_val *object, enum place place)
 {
     yyjson_obj_iter names = yyjson_obj_iter_with(object);
@@ -170,6 +220,8 @@ static void cutting_put_object(struct cutting *cutting, yyjson_val *object, enum
         } else if (yyjson_equals_str(name, "before") || yyjson_equals_str(name, "after") ||
                    yyjson_equals_str(name, "payload")) {
             cutting_put(cutting, value, AT_ROW);
+        } else if (cutting->is_withholding && yyjson_equals_str(name, "schema")) {
+            cutting_put_schema(cutting, value);
         } else {
             cutting_copy(cutting, value);
         }
@@ -280,6 +332,22 @@ bool exclusion_cut(struct field_map *map, struct change *change, struct records 
     return cutting.cuts > 0;
 }
 
+struct bytes exclusion_write_value(struct field_map *map, struct change *change,
+                                   struct buffer *room)
+{
+    struct cutting cutting = {
+        .map = map, .is_withholding = true, .is_event = change->event != NULL, .key.size = -1};
+    struct records scratch = {0};
+    const struct bytes text = cutting_run(&cutting, change_value(change), &change->row, &scratch);
+
+    room->size = 0;
+    buffer_put(room, text.at, (size_t)text.size);
+    *buffer_room(room, 1) = '\0';
+    records_deinit(&scratch);
+    return cutting.is_unreadable ? (struct bytes){.size = -1}
+                                 : (struct bytes){.at = room->at, .size = (int64_t)room->size};
+}
+
 /* Walks a row or a key only for what the walk finds. */
 static struct cutting cutting_try(struct field_map *map, yyjson_val *row)
 {
@@ -306,98 +374,6 @@ static bool key_is_damaged(const struct change_part *key)
     return doc == NULL;
 }
 
-static bool event_has_field(const struct change *change, const char *name)
-{
-    return yyjson_obj_get(change->row.json, name) != NULL ||
-           field_type_member(change->row.type, name) != NULL;
-}
-
-/* True: the event has the source's fields in their order, and no new one. Most events end here. */
-static bool event_has_known_fields(const struct change *change, const struct source_table *source)
-{
-    yyjson_obj_iter names = yyjson_obj_iter_with(change->row.json);
-    size_t at = 0;
-
-    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
-        if (at < source->count && strcmp(source->fields[at].name, change_json_name(name)) == 0) {
-            at++;
-        } else if (strncmp(change_json_name(name), "__", 2) != 0) {
-            return false;
-        }
-    }
-    return true;
-}
-
-/* Counts the excluded fields that the source's table has lost, less those that it has gained. */
-static int event_count_lost(const struct field_map *map, const struct change *change,
-                            const struct source_table *source, const char **name_out)
-{
-    int count = 0;
-
-    for (size_t i = 0; i < map->paths.count; i++) {
-        const char *name = map->paths.items[i];
-        const bool was_there = source_table_field(source, name) != NULL;
-
-        if (was_there != event_has_field(change, name)) {
-            count += was_there ? 1 : -1;
-            *name_out = was_there ? name : *name_out;
-        }
-    }
-    return count;
-}
-
-static bool row_refuse_rename(struct row *row, struct field_map *map, const char *lost,
-                              const char *name)
-{
-    const struct table_settings *settings = &map->config->table;
-    char *entry = mem_print("%s.%s", map->scope.topic, name);
-    char *pair = mem_print("%s:%s", entry, field_map_column_name(map, name));
-    char *rename = mapping_advice("rename", settings->rename, ROW_FAULT_SIZE / 4, pair);
-    char *exclude = mapping_advice("exclude", settings->exclude, ROW_FAULT_SIZE / 4, entry);
-
-    row_refuse_table(
-        row,
-        "the topic '%s' has lost the excluded field %s, and gained %s. If that is a new "
-        "field which the table may have, %s. If the source has renamed it, %s",
-        map->scope.topic, lost, name, rename, exclude);
-    free(exclude);
-    free(rename);
-    free(pair);
-    free(entry);
-    return false;
-}
-
-/* Exclusions go by name. False: an excluded field has gone while another one has come, so the
- * source may have renamed it. */
-static bool event_check_renames(struct field_map *map, const struct change *change,
-                                const struct source_table *source, struct row *row)
-{
-    const struct table_settings *settings = &map->config->table;
-    yyjson_obj_iter names = yyjson_obj_iter_with(change->row.json);
-    const struct change_source *origin;
-    const char *lost = "";
-
-    if (map->paths.count == 0 || !change->is_debezium || source->count == 0 ||
-        change->row.is_string || event_has_known_fields(change, source) ||
-        event_count_lost(map, change, source, &lost) <= 0) {
-        return true;
-    }
-    origin = change_source(change);
-    if ((origin->position.at.time_ms > 0 && origin->position.at.time_ms < source->since.time_ms) ||
-        (origin->table != NULL && source_names_differ(origin->table, source->table))) {
-        return true; /* the event is late, or of another table */
-    }
-    for (yyjson_val *each; (each = yyjson_obj_iter_next(&names)) != NULL;) {
-        const char *name = change_json_name(each);
-
-        if (source_table_field(source, name) == NULL && strncmp(name, "__", 2) != 0 &&
-            !field_map_excludes(map, name) && !mapping_lists(&map->scope, settings->rename, name)) {
-            return row_refuse_rename(row, map, lost, name);
-        }
-    }
-    return true;
-}
-
 bool exclusion_check(struct field_map *map, const struct change *change,
                      const struct source_table *source, struct row *row)
 {
@@ -417,7 +393,25 @@ bool exclusion_check(struct field_map *map, const struct change *change,
         row_refuse(row, "key", "invalid JSON, which may have an excluded field");
         return false;
     }
-    return event_check_renames(map, change, source, row);
+    return exclusion_check_renames(map, change, source, row);
+}
+
+const char *exclusion_find_image(const struct table_def *def, const struct change *change)
+{
+    static const char *const NAMES[] = {"before", "after"};
+    const enum table_key_setting key = def->map->config->table.key;
+    const bool is_copy = key == TABLE_KEY_KEY || key == TABLE_KEY_VALUE; /* takes no envelope */
+
+    for (size_t i = 0; i < COUNT(NAMES); i++) {
+        const struct column *column = table_def_column(def, NAMES[i], strlen(NAMES[i]), 0);
+        yyjson_val *own = yyjson_obj_get(change->row.json, NAMES[i]);
+
+        if (column != NULL && !field_map_spares(def, (size_t)(column - def->columns)) &&
+            (own != NULL ? value_may_have_fields(own) : change->event != NULL && !is_copy)) {
+            return NAMES[i];
+        }
+    }
+    return NULL;
 }
 
 /* ---- records that are set aside ---- */

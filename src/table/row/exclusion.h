@@ -1,7 +1,8 @@
 /* Takes excluded fields out of a record's own bytes. field_map.h only keeps whole fields out of
- * columns. That leaves two cases:
+ * columns. That leaves three cases:
  *
  *     a nested field, such as $.user.email    exclusion_cut, before the record becomes a row
+ *     the column kafka_raw                    exclusion_write_value
  *     a record that is set aside              exclusion_withhold, before it is stored or sent
  *
  * A path leads through objects, through each item of an array, and through strings that contain
@@ -30,6 +31,14 @@ bool exclusion_cut(struct field_map *map, struct change *change, struct records 
  * JSON, or the source may have renamed its field. */
 bool exclusion_check(struct field_map *map, const struct change *change,
                      const struct source_table *source, struct row *row);
+
+/* The name of a column `before` or `after` that would get a whole row of this change, and so its
+ * excluded fields; NULL = there is none. */
+const char *exclusion_find_image(const struct table_def *def, const struct change *change);
+
+/* For kafka_raw: the value as exclusion_withhold leaves it, in `room`; null = it is unreadable. */
+struct bytes exclusion_write_value(struct field_map *map, struct change *change,
+                                   struct buffer *room);
 
 /* The change's record without any excluded value, as JSON, and with WITHHELD_HEADER. Of a value
  * that isn't a JSON object, only the record's position stays. The bytes belong to `records`. The

@@ -2,7 +2,8 @@
 
 #include "base/strbuf.h"
 #include "table/def/soft_delete.h"
-#include "table/row/row.h"
+#include "table/row/exclusion.h"
+#include "table/row/exclusion_names.h"
 
 #include <strings.h>
 #include <yyjson.h>
@@ -172,6 +173,9 @@ void field_map_bind(struct field_map *map, struct table_def *def)
     field_map_spare(map, map->config->table.exclude, true);
     field_map_spare(map, map->config->table.include, false);
     field_map_spare(map, map->config->table.rename, false);
+    map->has_doubts |=
+        map->may_exclude && (table_def_column(def, "before", strlen("before"), 0) != NULL ||
+                             table_def_column(def, "after", strlen("after"), 0) != NULL);
 }
 
 static bool field_map_refuse_key(const struct field_map *map, struct err *err)
@@ -234,6 +238,15 @@ static const char *field_map_lost_field(const struct field_map *map)
     return lost;
 }
 
+static bool field_map_refuse_column(const struct field_map *map, const char *name,
+                                    enum err_kind kind, struct err *err)
+{
+    return err_set(err, kind, 0,
+                   "output.table.exclude and include can't go with the column %s of the table %s, "
+                   "which gets all fields: drop or rename that column",
+                   name, map->def->name);
+}
+
 bool field_map_check_table(const struct field_map *map, struct err *err)
 {
     const struct table_def *def = map == NULL ? NULL : map->def;
@@ -248,14 +261,9 @@ bool field_map_check_table(const struct field_map *map, struct err *err)
     }
     for (size_t i = 0; def != NULL && map->may_exclude && i < def->count; i++) {
         const char *name = def->columns[i].name;
-        bool has_all = def->columns[i].source == FROM_VALUE || strcmp(name, "before") == 0 ||
-                       strcmp(name, "after") == 0;
 
-        if (has_all && !map->is_spared[i]) {
-            return err_set(err, ERR_SETTINGS, 0,
-                           "output.table.exclude and include can't go with the column %s of the "
-                           "table %s, which gets all fields: drop or rename that column",
-                           name, def->name);
+        if (def->columns[i].source == FROM_VALUE && !map->is_spared[i]) {
+            return field_map_refuse_column(map, name, ERR_SETTINGS, err);
         }
         if (map->is_spared[i] && field_map_needs(map, name)) {
             lost = name;
@@ -357,7 +365,8 @@ static struct mapped_field *field_map_learn(struct field_map *map, const char *n
     field->is_displaced =
         field->column != NULL && !field->is_in_rename && field_map_renames_to(map, field->column);
     map->has_excluded |= field->is_excluded;
-    map->has_doubts |= field->shares_column || field->is_displaced || field->misspelt != NULL;
+    map->has_doubts |= field->shares_column || field->is_displaced || field->misspelt != NULL ||
+                       exclusion_may_misspell(map, field->name);
     return field;
 }
 
@@ -488,6 +497,7 @@ bool field_map_takes_key(const struct field_map *map)
 bool field_map_check_record(struct field_map *map, const struct change *change, struct err *err)
 {
     yyjson_obj_iter names = yyjson_obj_iter_with(map->may_exclude ? change->key.json : NULL);
+    const char *image;
 
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
         const struct mapped_field *field =
@@ -503,10 +513,15 @@ bool field_map_check_record(struct field_map *map, const struct change *change, 
     }
     map->has_records |= change->row.json != NULL;
     /* Without a table, nobody may have asked for the fields yet. */
-    return (!map->has_doubts && map->def != NULL) ||
-           (field_map_check_names(map, change->key.json, err) &&
-            field_map_check_names(map, change->row.json, err) &&
-            field_map_check_names(map, change->before.json, err));
+    if (!map->has_doubts && map->def != NULL) {
+        return true;
+    }
+    image = map->may_exclude && map->def != NULL ? exclusion_find_image(map->def, change) : NULL;
+    return (image == NULL || field_map_refuse_column(map, image, ERR_DECISION, err)) &&
+           field_map_check_names(map, change->key.json, err) &&
+           field_map_check_names(map, change->row.json, err) &&
+           field_map_check_names(map, change->before.json, err) &&
+           (!map->has_doubts || exclusion_check_spelling(map, change, err));
 }
 
 /* ---- new columns ---- */

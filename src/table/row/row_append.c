@@ -16,34 +16,28 @@ enum { FIELDS_BYTES_MAX = 7600, CELL_OVERHEAD_BYTES = 8, CELL_BYTES_MAX = 28 };
 
 struct appending {
     struct row_builder *builder;
-    bool may_exclude;        /* so kafka_raw must stay empty */
-    size_t fields;           /* that have found a column */
-    bool has_op;             /* a column has got the change event's `op` */
-    bool hides_op;           /* … or the row's own field of that name */
-    bool has_value;          /* one of them isn't null */
-    int64_t size;            /* of their cells, in PostgreSQL's page */
-    const char *field, *why; /* the reason for kafka_raw; NULL = there is none */
+    bool may_exclude; /* so kafka_raw can't have the whole value */
+    size_t fields;    /* that have found a column */
+    bool has_op;      /* a column has got the change event's `op` */
+    bool hides_op;    /* … or the row's own field of that name */
+    bool has_value;   /* one of them isn't null */
+    int64_t size;     /* of their cells, in PostgreSQL's page */
+    bool needs_raw;
 };
 
-static void appending_need_raw(struct appending *appending, const char *field, const char *why)
-{
-    appending->field = field;
-    appending->why = why;
-}
-
-/* The same for a value that a query of the columns misses. The notice comes once for each
- * `subject` and reason. */
+/* kafka_raw is needed for a value that a query of the columns misses. The notice comes once for
+ * each `subject` and reason. */
 static void appending_tell_of_raw(struct appending *appending, uint64_t subject, const char *field,
                                   const char *why)
 {
     static struct hash_set told; /* of the process, as the log is */
     const struct table_def *def = appending->builder->def;
 
-    appending_need_raw(appending, field, why);
-    if (!appending->may_exclude && def->parts[FROM_RAW] != NULL &&
-        hash_set_add(&told, subject ^ warning_subject(why))) {
-        log_notice("%s: %.*s: %s. The column kafka_raw has the whole value of such a record",
-                   def->name, err_fit(field, 100), field, why);
+    appending->needs_raw = true;
+    if (def->parts[FROM_RAW] != NULL && hash_set_add(&told, subject ^ warning_subject(why))) {
+        log_notice("%s: %.*s: %s. The column kafka_raw has the whole value of such a record%s",
+                   def->name, err_fit(field, 100), field, why,
+                   appending->may_exclude ? ", less the excluded fields" : "");
     }
 }
 
@@ -205,7 +199,7 @@ static bool appending_fill_field(struct appending *appending, struct cell *cell,
         appending_tell_of_raw(appending, column->subject, column->name,
                               "the column can't keep a value as it is");
     } else if (column_respells(builder->def, column, cell, field.type) && !appending->may_exclude) {
-        appending_need_raw(appending, column->name, "the column has another type");
+        appending->needs_raw = true; /* the column has another type */
     }
     if (fit == FIT_NONE) {
         cell->kind = column->is_required ? CELL_DEFAULT : CELL_NULL;
@@ -277,7 +271,7 @@ static void appending_check_names(struct appending *appending)
         } else if (def->map != NULL &&
                    field_map_find(def->map, change_json_name(name), yyjson_get_len(name))
                        ->is_displaced) {
-            appending_need_raw(appending, change_json_name(name), "its column is another field's");
+            appending->needs_raw = true; /* its column is another field's */
         } else if (yyjson_get_len(name) > def->dialect->name_max &&
                    (def->map == NULL ||
                     !mapping_lists(&def->map->scope, builder->source->settings->rename,
@@ -301,7 +295,7 @@ static void appending_check_value(struct appending *appending)
         /* Only kafka_raw has `before` and `source`. With an exclusion the row goes without them. */
         if (!appending->may_exclude || !appending->has_op ||
             !(yyjson_is_obj(change->row.json) || change_part_is_null(&change->row))) {
-            appending_need_raw(appending, "value", "a change event");
+            appending->needs_raw = true; /* a change event */
         }
         if (change->op == CHANGE_DELETE && change_part_is_null(&change->row) &&
             !change_part_is_null(&change->key) && !appending->may_exclude) {
@@ -315,11 +309,11 @@ static void appending_check_value(struct appending *appending)
         }
     } else if (!yyjson_is_obj(change->row.json) ||
                memchr(value.at, '\0', (size_t)value.size) != NULL) { /* the parser ends there */
-        appending_need_raw(appending, "value", "no JSON object");
+        appending->needs_raw = true;
     } else if (has_envelope && (!appending->may_exclude || change->row.type == NULL)) {
-        appending_need_raw(appending, "value", "an envelope");
+        appending->needs_raw = true; /* an envelope */
     } else if (!appending->has_value && !appending->may_exclude) {
-        appending_need_raw(appending, "value", "its row looks like a tombstone's");
+        appending->needs_raw = true; /* its row looks like a tombstone's */
     }
 }
 
@@ -341,12 +335,7 @@ bool row_builder_fill_appended(struct row_builder *builder)
         appending_check_names(&appending);
         appending_check_value(&appending);
     }
-    if (appending.why != NULL && appending.may_exclude) {
-        char *why = mem_print("%s, and kafka_raw would get the excluded fields", appending.why);
-
-        ok = row_builder_refuse(builder, appending.field, why);
-        free(why);
-    } else if (appending.why != NULL && raw != NULL) { /* or it has kafka_value, or gets it now */
+    if (appending.needs_raw && raw != NULL) { /* or it has kafka_value, or gets it now */
         struct cell *cell = &builder->row->cells[raw - def->columns];
 
         ok = row_builder_fill_part(builder, cell, raw, false);

@@ -5,6 +5,7 @@
 #include "table/value/cell_fit.h"
 #include "table/def/table_form.h"
 #include "table/row/base64_paths.h"
+#include "table/row/exclusion.h"
 #include "table/row/headers.h"
 #include "table/row/jdbc.h"
 #include "table/def/soft_delete.h"
@@ -212,7 +213,16 @@ bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
         break;
     case FROM_VALUE:
     case FROM_RAW:
-        text = change_value(change);
+        if (builder->def->map == NULL || !builder->def->map->may_exclude ||
+            change->record->value.size < 0) {
+            text = change_value(change);
+            break;
+        }
+        text = exclusion_write_value(builder->def->map, change, &cell->room);
+        if (text.size < 0) {
+            return row_builder_refuse(builder, "value",
+                                      "no JSON object, so kafka_raw might get the excluded fields");
+        }
         break;
     case FROM_SCHEMA:
         text = bytes_of_name(change->schema_name);

@@ -312,7 +312,7 @@ bool target_refuse_fields(const struct targets *targets, const struct target *ta
         advice_add_line(&advice, targets, target, true);
     } else {
         advice_add_columns(&advice, target);
-        /* field_map.c refuses an exclusion beside these columns. */
+        /* field_map.c may refuse an exclusion beside these columns. */
         if (!fields->has_twin && table_def_column(def, "before", strlen("before"), 0) == NULL &&
             table_def_column(def, "after", strlen("after"), 0) == NULL) {
             strbuf_add(&advice, "%s To leave them out, ",

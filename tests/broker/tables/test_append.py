@@ -140,7 +140,7 @@ def test_a_record_may_be_wider_than_a_row(line):
 
 
 def test_excluded_fields_stay_out_of_kafka_raw_and_a_retry_gets_them(line):
-    line.send((None, b'{"a":"x"}'), (None, b"pin=1"), (None, b'{"a":"\\u0000","pin":1}'))
+    line.send((None, b'{"a":"x"}'), (None, b"pin=1"), (None, b'[{"pin":1}]'))
     line.run("--append", "-Xoutput.table.exclude=pin")
     assert [row["kafka_raw"] for row in line.rows()] == [None]
     line.call("oncesink-recover", "retry", "--append", "--yes", "-Xoutput.table.exclude=")

@@ -2,11 +2,13 @@
 
 import base64
 import json
+import re
 import socket
 import urllib.request
 
 import pytest
 
+from events import INT, TEXT, Table, compact
 from recover import follow, recover
 from shared_sql import POD
 
@@ -149,6 +151,69 @@ def test_an_excluded_value_is_in_no_created_or_appended_column(new_case, databas
     job.case.until_end()
     job.retry()
     assert job.leaks() == set() and job.rows("SELECT id FROM t ORDER BY id") == [(10,), (11,), (12,), (13,)]
+
+
+@BOTH
+def test_an_appended_value_that_misses_its_column_is_in_kafka_raw_without_the_excluded_fields(new_case, database, where):
+    job = Job(new_case, database, where, columns=None, **{
+        "output.table.exclude": LISTS["exclude"], "output.table.rules": "append", "output.table.key": "auto",
+        "output.create.tables": "true", "output.create.columns": "true"})
+    for number, cents in enumerate(["five", 1776 if job.database else "[draft]"]):
+        job.feed((str(number), row(number, cents)))
+        job.case.until_end()
+    raw = "convert_from(kafka_raw, 'UTF8')" if job.database else "kafka_raw"
+    assert [json.loads(each) for each, in job.rows(f"SELECT {raw} FROM t WHERE id = 1")] == [
+        {"id": 1, "cents": cents, "buyer": {"cards": [{}]}}]
+    assert job.leaks() == set()
+
+
+def test_a_dead_letter_lacks_the_default_of_an_excluded_field(new_case):
+    job = Job(new_case, None, "ledger", **{"output.table.exclude": LISTS["exclude"]})
+    table = Table(cents=TEXT | {"default": "kept"}, card=TEXT | {"default": MARKER},
+                  buyer=TEXT | {"default": json.dumps(row(0, 0)["buyer"])})
+    job.feed(table.event(1, "five", MARKER, None))
+    job.case.until_end()
+    assert job.leaks() == set() and re.findall('"default":"(.*?)"', job.case.read("error")[0][1]) == ["kept"] * 2
+
+
+SALES = Table(cents=INT, card=TEXT)
+
+
+def event_of(name, table=SALES, card=MARKER, op="r"):
+    """Each snapshot's row is of the same snapshot."""
+    key, value = table.event(*(card if each == "card" else 1 for each in table.fields), op=op,
+                             **({"snapshot": "true", "lsn": 7} if op == "r" else {}))
+    value = json.loads(value)
+    value["payload"]["source"]["table"] = name
+    return key, compact(value)
+
+
+@pytest.mark.parametrize(("tables", "table", "op"), [
+    (("sales", "sales_2026"), SALES, "r"), (("sales_eu",), SALES, "r"),
+    (("sales", "deals"), SALES, "c"), (("sales", "deals"), Table(cents=INT, card=TEXT, more=INT), "u")],
+    ids=["partition", "partition_alone", "renamed", "renamed_and_altered"])
+def test_a_partition_or_a_renamed_table_waits_for_its_own_entry(new_case, tables, table, op):
+    job = Job(new_case, None, "ledger", columns=None, tables=[f"db.{each}" for each in tables], **{
+        "output.table.match": r".*\.(.*)", "output.table.exclude": "sales.card", "output.create.tables": "true"})
+    if "sales" in tables:
+        job.case.feed(event_of("sales"), topic="db.sales")
+        job.case.until_end()
+    job.case.feed(event_of(tables[-1], table, op=op), topic=f"db.{tables[-1]}")
+    assert job.service.run("--until-end") == 77 and job.leaks() == set()
+    job.service.settings["output.table.exclude"] = re.findall("set: output.table.exclude = (.*)", job.service.log())[-1]
+    job.case.until_end()
+    assert job.leaks() == set() and job.rows(f"SELECT id FROM {tables[-1]}") == [(1,)]
+
+
+def test_other_tables_keep_a_field_that_one_table_excludes(new_case):
+    others = {"refunds": (SALES, "r"), "sales_staff": (Table(card=TEXT, age=INT), "r"), "later": (Table(card=TEXT, age=INT), "c")}
+    job = Job(new_case, None, "ledger", columns=None, tables=[f"db.{each}" for each in ("sales", *others)], **{
+        "output.table.match": r".*\.(.*)", "output.table.exclude": "sales.card", "output.create.tables": "true"})
+    job.case.feed(event_of("sales"), topic="db.sales")
+    for name, (table, op) in others.items():
+        job.case.feed(event_of(name, table, "open", op), topic=f"db.{name}")
+    job.case.until_end()
+    assert job.leaks() == set() and [job.rows(f"SELECT card FROM {name}") for name in others] == [[("open",)]] * 3
 
 
 def test_a_dead_letter_has_the_other_fields_also_after_a_kill(new_case):

@@ -1,0 +1,360 @@
+#include "table/row/exclusion_names.h"
+
+#include "base/strbuf.h"
+
+#include <strings.h>
+#include <yyjson.h>
+
+/* What follows the field's name in the path: "", or ".card". NULL = the path is another field's. */
+static const char *path_behind(const char *path, const char *field)
+{
+    const size_t size = strlen(field);
+
+    if (strcmp(path, field) == 0) {
+        return "";
+    }
+    return strncasecmp(path, field, size) == 0 && path[size] == '.' ? path + size : NULL;
+}
+
+/* ---- spellings ---- */
+
+static bool text_begins(const char *text, const char *begin)
+{
+    return strncmp(text, begin, strlen(begin)) == 0;
+}
+
+/* Without a comment, quotes and jq's first dot, and with [*] for each [] or [0]. If it has none of
+ * these, its blanks become commas. The caller frees it. */
+static char *entry_respell(const char *entry)
+{
+    const char *hash = strchr(entry, '#');
+    const char *end = hash != NULL ? hash : entry + strlen(entry);
+    struct buffer text = {0};
+    char *result;
+
+    while (end > entry && strchr(" \t", end[-1]) != NULL) {
+        end--;
+    }
+    for (const char *at = entry + strspn(entry, "\"'`."); at < end; at++) {
+        const size_t digits = strspn(at + 1, "0123456789");
+
+        if (at[0] == '[' && at[1 + digits] == ']') {
+            strbuf_add(&text, "[*]");
+            at += 1 + digits;
+        } else if (strchr("\"'`", *at) == NULL) {
+            strbuf_add(&text, "%c", *at);
+        }
+    }
+    result = strbuf_take(&text);
+    return strcmp(result, entry) == 0 ? strbuf_replace(result, " ", ", ") : result;
+}
+
+/* Skips the members of envelopes, if they lead to the change's row; with NULL, always. */
+static const char *path_skip_envelopes(const char *path, const struct change *change)
+{
+    const char *inside = text_begins(path, "payload.") ? path + strlen("payload.") : path;
+    const bool has_image = text_begins(inside, "after.") || text_begins(inside, "before.");
+
+    if (change != NULL &&
+        (has_image != (change->event != NULL) || change->row.text.at == change->record->value.at ||
+         yyjson_obj_getn(change->row.json, path, strcspn(path, ".")) != NULL)) {
+        return path;
+    }
+    return has_image ? strchr(inside, '.') + 1 : inside;
+}
+
+static bool path_is_plain(const char *path)
+{
+    return path[0] != '.' && strpbrk(path, "[#\"'` ") == NULL &&
+           path_skip_envelopes(path, NULL) == path;
+}
+
+bool exclusion_may_misspell(const struct field_map *map, const char *field)
+{
+    bool may = false;
+
+    for (size_t i = 0; !may && i < map->paths.count; i++) {
+        if (!path_is_plain(map->paths.items[i])) {
+            char *entry = entry_respell(map->paths.items[i]);
+            struct strlist meant = mapping_fields(&map->scope, entry);
+
+            may = path_behind(meant.items[0], field) != NULL ||
+                  path_behind(path_skip_envelopes(meant.items[0], NULL), field) != NULL;
+            strlist_deinit(&meant);
+            free(entry);
+        }
+    }
+    return may;
+}
+
+/* True: the path names a field of the row, or leads into one, and no entry excludes it. */
+static bool row_exposes(struct field_map *map, yyjson_val *row, const char *path)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(row);
+
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        if (path_behind(path, change_json_name(name)) != NULL &&
+            !field_map_excludes(map, change_json_name(name))) {
+            return !strlist_has(&map->paths, path);
+        }
+    }
+    return false;
+}
+
+static bool path_check_spelling(struct field_map *map, const char *path,
+                                const struct change *change, struct err *err)
+{
+    yyjson_val *row = change->row.json != NULL ? change->row.json : change->before.json;
+    char *entry = entry_respell(path);
+    struct strlist meant = mapping_fields(&map->scope, entry);
+    const char *inside = path_skip_envelopes(meant.items[0], change);
+    bool is_missed = yyjson_obj_get(row, path) == NULL && row_exposes(map, row, inside);
+
+    for (size_t i = 1; i < meant.count; i++) {
+        is_missed = is_missed && row_exposes(map, row, meant.items[i]);
+    }
+    if (is_missed) {
+        err_set(err, ERR_DECISION, 0,
+                "output.table.exclude has %.200s, which misses its field in the topic '%s'. An "
+                "entry begins at the row, and has no index, quotes or comment. In its place, "
+                "write: %.200s",
+                path, map->scope.topic, inside != meant.items[0] ? inside : entry);
+    }
+    strlist_deinit(&meant);
+    free(entry);
+    return !is_missed;
+}
+
+bool exclusion_check_spelling(struct field_map *map, const struct change *change, struct err *err)
+{
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < map->paths.count; i++) {
+        ok = path_is_plain(map->paths.items[i]) ||
+             path_check_spelling(map, map->paths.items[i], change, err);
+    }
+    return ok;
+}
+
+/* ---- a field that may be an excluded one ---- */
+
+/* True: the table would get the field, and no entry says that it may. `rest`: as path_behind. */
+static bool field_is_undecided(struct field_map *map, const char *field, const char *rest)
+{
+    char *path = mem_print("%s%s", field, rest);
+    const bool is_decided = text_begins(field, "__") || field_map_excludes(map, field) ||
+                            strlist_has(&map->paths, path) ||
+                            mapping_lists(&map->scope, map->config->table.rename, field);
+
+    free(path);
+    return !is_decided;
+}
+
+/* Takes `doubt`, the first sentence. */
+static bool row_refuse_field(struct row *row, struct field_map *map, char *doubt, const char *field,
+                             const char *rest)
+{
+    const struct table_settings *settings = &map->config->table;
+    char *entry = mem_print("%s.%s%s", map->scope.topic, field, rest);
+    char *pair = mem_print("%s.%s:%s", map->scope.topic, field, field_map_column_name(map, field));
+    char *rename = mapping_advice("rename", settings->rename, ROW_FAULT_SIZE / 5, pair);
+    char *exclude = mapping_advice("exclude", settings->exclude, ROW_FAULT_SIZE / 5, entry);
+
+    row_refuse_table(row, "%s. If the table may have that field, %s. Otherwise %s", doubt, rename,
+                     exclude);
+    free(exclude);
+    free(rename);
+    free(pair);
+    free(entry);
+    free(doubt);
+    return false;
+}
+
+/* ---- renamed fields ---- */
+
+/* True: the event has the source's fields in their order, and no new one. Most events end here. */
+static bool event_has_known_fields(const struct change *change, const struct source_table *source)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(change->row.json);
+    size_t at = 0;
+
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        if (at < source->count && strcmp(source->fields[at].name, change_json_name(name)) == 0) {
+            at++;
+        } else if (!text_begins(change_json_name(name), "__")) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* A table's fields before and after a migration. */
+struct migration {
+    struct field_map *map;
+    const struct source_table *old;
+    const char **names; /* the event's, in their order */
+    size_t count;
+    bool appends; /* the source can add a column only at the end, and can't move one */
+};
+
+static void migration_read(struct migration *migration, const struct change_part *row)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(row->json);
+
+    migration->count = row->type != NULL ? row->type->count : yyjson_obj_size(row->json);
+    migration->names = mem_array(migration->count, sizeof(*migration->names));
+    for (size_t i = 0; i < migration->count; i++) {
+        const char *name = row->type != NULL ? row->type->members[i].name
+                                             : change_json_name(yyjson_obj_iter_next(&names));
+
+        migration->names[i] = name != NULL ? name : "";
+    }
+}
+
+/* Where the old field is now; migration->count = it is gone. */
+static size_t migration_place(const struct migration *migration, size_t old)
+{
+    size_t at = 0;
+
+    while (at < migration->count &&
+           strcmp(migration->names[at], migration->old->fields[old].name) != 0) {
+        at++;
+    }
+    return at;
+}
+
+/* True: the old field is gone, or its name is that of a later column now. */
+static bool migration_loses(const struct migration *migration, size_t old)
+{
+    const size_t at = migration_place(migration, old);
+
+    if (at == migration->count || (!migration->appends && at <= old)) {
+        return at == migration->count;
+    }
+    if (!migration->appends) { /* only a name like email_old tells */
+        return strstr(migration->names[old], migration->old->fields[old].name) != NULL;
+    }
+    return at > old ||
+           (old + 1 < migration->old->count && migration_place(migration, old + 1) < at);
+}
+
+/* True: the field is new, or its name is that of an earlier column now. */
+static bool migration_gains(const struct migration *migration, size_t at)
+{
+    const struct source_table *old = migration->old;
+    const struct source_field *field = source_table_field(old, migration->names[at]);
+
+    for (size_t i = 0; field != NULL && migration->appends && &old->fields[i] != field; i++) {
+        const size_t place = migration_place(migration, i);
+
+        if (place > at && place < migration->count &&
+            !mapping_cuts(&migration->map->scope, migration->map->config->table.exclude,
+                          old->fields[i].name) &&
+            !field_map_excludes(migration->map, old->fields[i].name)) {
+            return true;
+        }
+    }
+    return field == NULL;
+}
+
+/* How many paths with this end the table has lost, less those that it has gained. */
+static int migration_count_lost(const struct migration *migration, const char *rest)
+{
+    const struct strlist *paths = &migration->map->paths;
+    int count = 0;
+
+    for (size_t p = 0; p < paths->count; p++) {
+        for (size_t i = 0; i < migration->old->count; i++) {
+            const char *own = path_behind(paths->items[p], migration->old->fields[i].name);
+
+            count += own != NULL && strcmp(own, rest) == 0 && migration_loses(migration, i);
+        }
+        for (size_t i = 0; i < migration->count; i++) {
+            const char *own = path_behind(paths->items[p], migration->names[i]);
+
+            count -= own != NULL && (own[0] == '\0' || strcmp(own, rest) == 0) &&
+                     migration_gains(migration, i);
+        }
+    }
+    return count;
+}
+
+static bool migration_check_path(const struct migration *migration, const char *path,
+                                 struct row *row)
+{
+    struct field_map *map = migration->map;
+    const char *rest = NULL;
+
+    for (size_t i = 0; rest == NULL && i < migration->old->count; i++) {
+        rest = path_behind(path, migration->old->fields[i].name);
+        rest = rest != NULL && migration_loses(migration, i) ? rest : NULL;
+    }
+    if (rest == NULL || migration_count_lost(migration, rest) <= 0) {
+        return true;
+    }
+    for (size_t i = 0; i < migration->count; i++) {
+        const char *name = migration->names[i];
+
+        if (migration_gains(migration, i) && field_is_undecided(map, name, rest)) {
+            return row_refuse_field(row, map,
+                                    mem_print("the topic '%s' has lost the excluded field %s, and "
+                                              "gained %s, so the source may have renamed it",
+                                              map->scope.topic, path, name),
+                                    name, rest);
+        }
+    }
+    return true;
+}
+
+bool exclusion_check_renames(struct field_map *map, const struct change *change,
+                             const struct source_table *source, struct row *row)
+{
+    struct migration migration = {.map = map, .old = source};
+    const struct change_source *origin;
+    bool ok = true;
+
+    if (map->paths.count == 0 || !change->is_debezium || source->count == 0 ||
+        change->row.is_string || event_has_known_fields(change, source)) {
+        return true;
+    }
+    origin = change_source(change);
+    if ((origin->position.at.time_ms > 0 && origin->position.at.time_ms < source->since.time_ms) ||
+        (origin->table != NULL && source_names_differ(origin->table, source->table))) {
+        return true; /* the event is late, or of another table */
+    }
+    migration.appends = strcmp(source->connector, "postgresql") == 0;
+    migration_read(&migration, &change->row);
+    for (size_t i = 0; ok && i < map->paths.count; i++) {
+        ok = migration_check_path(&migration, map->paths.items[i], row);
+    }
+    free(migration.names);
+    return ok;
+}
+
+/* ---- other tables ---- */
+
+bool exclusion_check_relative(struct field_map *map, const struct source_table *source,
+                              const char *other, const char *relation, struct row *row)
+{
+    const struct mapping_scope scope = {.config = map->config, .topic = other};
+    struct strlist paths = mapping_paths(&scope, map->config->table.exclude);
+    bool ok = true;
+
+    for (size_t p = 0; p < paths.count; p++) {
+        for (size_t i = 0; ok && i < source->count; i++) {
+            const char *path = paths.items[p];
+            const char *name = source->fields[i].name;
+            const char *rest = path_behind(path, name);
+
+            ok = rest == NULL || strlist_has(&map->paths, path) ||
+                 !field_is_undecided(map, name, rest) ||
+                 row_refuse_field(row, map,
+                                  mem_print("the source's table of '%s' %s '%s', whose field %s is "
+                                            "excluded. An entry without a table holds for all",
+                                            map->scope.topic, relation, other, path),
+                                  name, rest);
+        }
+    }
+    strlist_deinit(&paths);
+    return ok;
+}

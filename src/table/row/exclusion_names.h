@@ -1,0 +1,31 @@
+/* Exclusions go by name. This finds the signs that an excluded value comes under a name which
+ * output.table.exclude lacks:
+ *
+ *     an entry is spelled as for another tool        u[0].email, $.after.ssn, "email"
+ *     the source has renamed a column                ssn ─► tax_id
+ *     another table of the source has the same rows  sales ─► sales_2026, users ─► accounts
+ *
+ * Main thread. */
+#ifndef EXCLUSION_NAMES_H
+#define EXCLUSION_NAMES_H
+
+#include "table/row/row.h"
+
+/* True: the topic's records need exclusion_check_spelling, since they have this field. */
+bool exclusion_may_misspell(const struct field_map *map, const char *field);
+
+/* ERR_DECISION: an entry misses a field of this record only by its spelling. */
+MUST_CHECK bool exclusion_check_spelling(struct field_map *map, const struct change *change,
+                                         struct err *err);
+
+/* `source`: what the topic's earlier events have told. False: the source may have renamed an
+ * excluded field, and row->fault says so. */
+bool exclusion_check_renames(struct field_map *map, const struct change *change,
+                             const struct source_table *source, struct row *row);
+
+/* The source's table of `map` has the rows of the topic `other`, or may have: `relation` says why.
+ * False: it has a field that is excluded only there, and row->fault says so. */
+bool exclusion_check_relative(struct field_map *map, const struct source_table *source,
+                              const char *other, const char *relation, struct row *row);
+
+#endif
