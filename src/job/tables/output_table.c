@@ -16,6 +16,7 @@
 #include "table/row/headers.h"
 #include "table/row/jdbc.h"
 #include "table/row/later_events.h"
+#include "table/target/name_clash.h"
 #include "table/target/near_miss.h"
 #include "table/target/relatives.h"
 #include "table/target/target_begin.h"
@@ -162,15 +163,23 @@ static bool table_run_judge_retried(struct table_run *table_run, const struct ch
     return table_run->row.fault[0] == '\0';
 }
 
-/* Learns of the source's table. False: it may have another topic's excluded values. */
+/* Learns of the source's table. False: it shares its topic with another table by accident, or it
+ * may have another topic's excluded values. */
 static bool table_run_observe(struct table_run *table_run, struct topic_target *topic,
-                              const struct change *change)
+                              struct change *change)
 {
     const struct config *config = table_run->targets->config;
     const struct source_position since = topic->drift.source.since;
     const bool is_first = !drift_is_known(&topic->drift);
 
+    if (topic->target->def != NULL && config->table.types == TABLE_TYPES_DEBEZIUM) {
+        change->is_debezium = true;
+    }
     drift_observe(&topic->drift, change, config->table.create_columns ? topic->target->def : NULL);
+    if (topic->drift.source.has_several_sources &&
+        !name_clash_check(topic, &config->table, change, &table_run->row)) {
+        return false;
+    }
     if (config->table.exclude == NULL ||
         (topic->map->has_records && !is_first &&
          !source_position_is_after(topic->drift.source.since, since))) {
@@ -197,13 +206,8 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
         return true;
     }
     if ((!is_usual && !target_takes_form(target, settings, change, row)) ||
-        (topic->map != NULL && !exclusion_check(topic->map, change, &topic->drift.source, row))) {
-        return table_run_set_aside(table_run, record, row->fault, err);
-    }
-    if (target->def != NULL && settings->types == TABLE_TYPES_DEBEZIUM) {
-        change->is_debezium = true;
-    }
-    if (!table_run_observe(table_run, topic, change)) {
+        (topic->map != NULL && !exclusion_check(topic->map, change, &topic->drift.source, row)) ||
+        !table_run_observe(table_run, topic, change)) {
         return table_run_set_aside(table_run, record, row->fault, err);
     }
     if (table_run_ends_before(table_run, change, record)) {
@@ -225,10 +229,8 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
         output_table_follow_repeats(table_run->run, &table_run->tombstones, topic, change, row);
     }
 
-    if (!batch_run_is_sample(table_run->run) && near_miss_find(table_run->targets, target, row)) {
-        table_run->needs_ddl = target->needs_ddl = true;
-    }
-    if (target->alter.is_due) {
+    if ((!batch_run_is_sample(table_run->run) && near_miss_find(table_run->targets, target, row)) ||
+        target->alter.is_due) {
         table_run->needs_ddl = target->needs_ddl = true;
     }
     table_run_note_extras(table_run, topic, change);
