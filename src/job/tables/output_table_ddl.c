@@ -5,6 +5,9 @@
 #include "table/ddl/append.h"
 #include "table/def/table_form.h"
 #include "table/row/headers.h"
+#include "table/target/near_miss.h"
+
+#include <yyjson.h>
 
 /* ---- missing tables and columns ---- */
 
@@ -20,6 +23,45 @@ bool table_run_refuse_guess(struct table_run *table_run, const struct target *ta
     return table_run_set_aside(table_run, record, table_run->row.fault, err);
 }
 
+/* The batch will end before this record. */
+static void table_run_begin_turn(struct table_run *table_run, struct target *target, size_t record)
+{
+    const size_t count = table_run->run->batch->range_count;
+
+    table_run->rekeyed = target;
+    table_run->rekeyed_record = record;
+    table_run->ends = mem_array(count, sizeof(*table_run->ends));
+    for (size_t i = 0; i < count; i++) {
+        table_run->ends[i] = SIZE_MAX;
+    }
+}
+
+/* True: the source may have renamed a column of its key, so the field must get no new column. The
+ * table's earlier events need the old name: they are written before the table is refused. */
+static bool table_run_meet_renamed_key(struct table_run *table_run,
+                                       const struct topic_target *topic,
+                                       const struct change *change)
+{
+    const struct batch_run *run = table_run->run;
+    const size_t record = (size_t)(change->record - run->records->items);
+
+    if (!table_run->row.is_table_fault || table_run->row.fault[0] == '\0' ||
+        !near_miss_refuse_renamed_key(topic, change, &table_run->row)) {
+        return false;
+    }
+    if (topic->target->run_records > 1 && table_run->is_dry) {
+        (void)row_refuse_table(&table_run->row,
+                               "%s: the source's key has a new field in place of an old one. The "
+                               "job writes the earlier events, and then stops with what to run",
+                               topic->target->name);
+    } else if (topic->target->run_records > 1 && !run->is_retry && !batch_run_is_sample(run)) {
+        table_run_begin_turn(table_run, topic->target, record);
+        table_run->ends[change->record->range] = record;
+        table_run->needs_ddl = true;
+    }
+    return true;
+}
+
 void table_run_note_extras(struct table_run *table_run, const struct topic_target *topic,
                            const struct change *change)
 {
@@ -27,6 +69,9 @@ void table_run_note_extras(struct table_run *table_run, const struct topic_targe
     const struct row *row = &table_run->row;
     const struct table_settings *settings = &table_run->targets->config->table;
 
+    if (table_run_meet_renamed_key(table_run, topic, change)) {
+        return;
+    }
     if (settings->deletes == TABLE_DELETES_MARK && target->def->parts[FROM_DELETED] == NULL) {
         /* target_check has found that the column may be added. */
         (void)ddl_add_deleted(&target->ddl, target->def, target->def->dialect, settings);
@@ -60,6 +105,21 @@ void table_run_note_extras(struct table_run *table_run, const struct topic_targe
     }
 }
 
+/* True: `auto` would create a table without a key, which must then refuse this update or delete. */
+static bool change_needs_key_setting(const struct change *change, const struct ddl *ddl,
+                                     const struct table_settings *settings)
+{
+    for (size_t i = 0; change->op != CHANGE_WRITE && i < ddl->count; i++) {
+        if (strcmp(ddl->columns[i].name, "op") == 0) {
+            return false; /* the table is a log */
+        }
+    }
+    return change->op != CHANGE_WRITE && settings->create_tables &&
+           settings->key == TABLE_KEY_AUTO && settings->deletes != TABLE_DELETES_IGNORE &&
+           settings->rules != TABLE_RULES_APPEND && settings->rules != TABLE_RULES_JDBC &&
+           !change_part_is_null(&change->key) && !yyjson_is_obj(change->key.json);
+}
+
 bool table_run_note_missing(struct table_run *table_run, struct target *target,
                             const struct change *change, size_t record, struct err *err)
 {
@@ -78,6 +138,15 @@ bool table_run_note_missing(struct table_run *table_run, struct target *target,
     }
     if (!append_check_format(config, change, err)) {
         return err_about(err, table_run_topic(table_run, record)->topic);
+    }
+    if (change_needs_key_setting(change, &target->ddl, &config->table)) {
+        (void)row_refuse_table(&table_run->row,
+                               "%s: an update or a delete would become a new row, as the table "
+                               "would get no key. For a copy of the source, set output.table.key = "
+                               "key. For a log of changes in each of the job's tables, set: "
+                               "output.table.key = none",
+                               target->name);
+        return table_run_set_aside(table_run, record, table_run->row.fault, err);
     }
     missing = ddl_add_change(&target->ddl, dialect, map, &config->table, change);
     ddl_add_origin(&target->ddl, dialect, map, &config->table, change, target->topics.count > 1);
@@ -247,12 +316,7 @@ bool table_run_ends_before(struct table_run *table_run, const struct change *cha
         has_gained;
 
     if (table_run->rekeyed == NULL && is_turn) {
-        table_run->rekeyed = target;
-        table_run->rekeyed_record = record;
-        table_run->ends = mem_array(run->batch->range_count, sizeof(*table_run->ends));
-        for (size_t i = 0; i < run->batch->range_count; i++) {
-            table_run->ends[i] = SIZE_MAX;
-        }
+        table_run_begin_turn(table_run, target, record);
     }
     if (table_run->rekeyed == NULL ||
         (target == table_run->rekeyed && !is_turn && table_run->ends[range] == SIZE_MAX)) {

@@ -464,6 +464,25 @@ static const char *ddl_add_key_fields(struct ddl *ddl, const struct dialect *dia
     return NULL;
 }
 
+/* Debezium's key may be a unique index that allows NULL. Its column then gets DEFAULT NULL, and so
+ * the table gets no primary key (ddl_statement.c). */
+static void ddl_note_null_keys(struct ddl *ddl, const struct dialect *dialect,
+                               struct field_map *map, const struct change *change)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(change->key.json);
+
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        if (yyjson_is_null(yyjson_obj_iter_get_val(name)) &&
+            (map == NULL || map->key_fields.count == 0)) {
+            struct ddl_column *column = ddl_add(ddl, dialect, map, change, &change->key, name);
+
+            if (column != NULL && column->kind != FIELD_ANY) {
+                column->default_expr = "NULL";
+            }
+        }
+    }
+}
+
 const char *ddl_add_change(struct ddl *ddl, const struct dialect *dialect, struct field_map *map,
                            const struct table_settings *settings, const struct change *change)
 {
@@ -499,6 +518,9 @@ const char *ddl_add_change(struct ddl *ddl, const struct dialect *dialect, struc
     }
     if (settings->headers == TABLE_HEADERS_STORE && ddl_has_columns(ddl)) {
         (void)ddl_add_part(ddl, NULL, dialect, FROM_HEADERS);
+    }
+    if (has_key && change->is_debezium) {
+        ddl_note_null_keys(ddl, dialect, map, change);
     }
     /* The first record's key becomes the primary key. */
     if (ddl->has_record || !has_key) {

@@ -23,6 +23,17 @@ static char *ddl_column_type(struct ddl_column column, const struct table_def *d
     return dialect->type_for(&column);
 }
 
+/* False: a column of the key has DEFAULT NULL, so the key is a unique index. */
+static bool ddl_key_is_primary(const struct ddl *ddl)
+{
+    for (size_t i = 0; i < ddl->count; i++) {
+        if (ddl->columns[i].is_key && ddl->columns[i].default_expr != NULL) {
+            return false;
+        }
+    }
+    return true;
+}
+
 char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const char *name,
                     const struct dialect *dialect)
 {
@@ -55,7 +66,8 @@ char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const ch
         free(type);
     }
     if (def == NULL && key.size > 0) {
-        strbuf_list(&list, ", ", "PRIMARY KEY (%s)", key.at);
+        strbuf_list(&list, ", ", "%s (%s)", ddl_key_is_primary(ddl) ? "PRIMARY KEY" : "UNIQUE",
+                    key.at);
     }
     if (def == NULL) {
         statement = mem_print("CREATE TABLE IF NOT EXISTS %s (%s%s)%s", name,
@@ -100,7 +112,7 @@ char *ddl_assume_done(const struct ddl *ddl, const struct table_def *def, const 
         yyjson_mut_val *key = yyjson_mut_arr_add_obj(doc, yyjson_mut_obj_get(root, "keys"));
 
         yyjson_mut_obj_add_val(doc, key, "columns", key_columns);
-        yyjson_mut_obj_add_true(doc, key, "primary");
+        yyjson_mut_obj_add_bool(doc, key, "primary", ddl_key_is_primary(ddl));
     }
     json = yyjson_mut_write(doc, YYJSON_WRITE_ALLOW_INVALID_UNICODE, NULL);
     yyjson_mut_doc_free(doc);

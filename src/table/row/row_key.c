@@ -9,6 +9,7 @@
  * With `auto`, the topic waits as soon as the key, the value and the table disagree. */
 #include "table/row/row_builder.h"
 
+#include "base/advice.h"
 #include "base/strbuf.h"
 #include "protocol/rows.h"
 #include "table/def/table_form.h"
@@ -187,17 +188,19 @@ static bool refuse_surplus_field(struct row_builder *builder, const char *field)
     struct buffer columns = {0};
     struct buffer fields = {0};
     struct buffer line = {0};
+    bool is_wider = true; /* the record's key still has the table's */
     char *advice;
 
     for (size_t i = 0; i < key->count; i++) {
         const struct column *column = &def->columns[key->columns[i]];
         yyjson_val *name = row_part_name(def, &builder->change->key, column);
 
+        is_wider &= name != NULL || column->source != FROM_FIELD;
         strbuf_list(&columns, ", ", "%s", column->sql_name);
         strbuf_list(&fields, ", ", "%s.%s", builder->change->topic,
                     name != NULL ? change_json_name(name) : column->name);
     }
-    if (added != NULL && key->is_primary && def->postgres.primary_name != NULL) {
+    if (is_wider && added != NULL && key->is_primary && def->postgres.primary_name != NULL) {
         char *constraint = strbuf_quote(def->postgres.primary_name, '"');
 
         strbuf_add(&line,
@@ -260,12 +263,27 @@ static bool check_surplus_field(struct row_builder *builder)
     return refuse_surplus_field(builder, surplus);
 }
 
+/* For a table without a primary key, Debezium takes a unique index, also one that allows NULL.
+ * Several rows may have such a key, so they are found as if they had none. */
+static bool key_is_partly_null(const struct row_builder *builder)
+{
+    yyjson_obj_iter names = yyjson_obj_iter_with(builder->change->key.json);
+
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        if (yyjson_is_null(yyjson_obj_iter_get_val(name))) {
+            return field_map_key(builder->def) == NULL && row_builder_is_of_debezium(builder);
+        }
+    }
+    return false;
+}
+
 static bool choose_by_record_key(struct row_builder *builder)
 {
     const struct table_def *def = builder->def;
     const struct change *change = builder->change;
 
-    if (change_part_is_null(&change->key) && (change->is_debezium || def->key_count == 0)) {
+    if ((change_part_is_null(&change->key) && (change->is_debezium || def->key_count == 0)) ||
+        (table_def_primary(def) == NULL && key_is_partly_null(builder))) {
         builder->finding = FIND_BY_BEFORE;
         return true;
     }
@@ -278,6 +296,18 @@ static bool choose_by_record_key(struct row_builder *builder)
         return true;
     }
     builder->row->key = key_only(def);
+    /* As `auto` creates it. Nothing tells which row of a key is the latest. */
+    if (def->key_count == 0 && !yyjson_is_obj(change->key.json) &&
+        builder->source->settings->create_tables &&
+        (!def->dialect->is_ledger || def->may_replace_columns)) {
+        return row_refuse_table(builder->row,
+                                "%s: the table has no primary key. For a row for each record, set "
+                                "output.table.key = none. To fill a new table with a key, stop the "
+                                "job, and rename this one: ALTER TABLE %s RENAME TO \"old_%.59s\"; "
+                                "Then run: %s",
+                                def->name, def->name, change->topic,
+                                advice_command("restart-from-beginning").text);
+    }
     if (builder->row->key == NULL) {
         return row_refuse_table(builder->row,
                                 "%s: the table has no primary key, and no unique index of the "
@@ -511,6 +541,35 @@ static bool refuse_missing(struct row_builder *builder, const struct change_part
     return row_builder_refuse(builder, column->name, "missing");
 }
 
+/* The event is right, so it isn't set aside. */
+static bool refuse_null_in_primary(struct row_builder *builder, const struct column *column)
+{
+    const struct table_def *def = builder->def;
+    const struct table_key *key = builder->row->key;
+    struct buffer columns = {0};
+    struct buffer line = {0};
+
+    if (def->postgres.primary_name != NULL) {
+        char *constraint = strbuf_quote(def->postgres.primary_name, '"');
+
+        strbuf_add(&line, ". Run: ALTER TABLE %s DROP CONSTRAINT %s", def->postgres.primary_table,
+                   constraint);
+        for (size_t i = 0; i < key->count; i++) {
+            strbuf_list(&columns, ", ", "%s", def->columns[key->columns[i]].sql_name);
+            strbuf_add(&line, ", ALTER %s DROP NOT NULL", def->columns[key->columns[i]].sql_name);
+        }
+        strbuf_add(&line, ", ADD UNIQUE (%s)", columns.at);
+        free(constraint);
+    }
+    row_refuse_table(builder->row,
+                     "%s: the source's key allows NULL in %s. So the table needs a unique index in "
+                     "place of its primary key%s",
+                     def->name, column->name, strbuf_text(&line));
+    buffer_deinit(&columns);
+    buffer_deinit(&line);
+    return false;
+}
+
 static bool fill_key_column(struct row_builder *builder, struct cell *cell, struct column *column,
                             const struct change_part *key, const struct change_part *value)
 {
@@ -524,10 +583,16 @@ static bool fill_key_column(struct row_builder *builder, struct cell *cell, stru
     if (!(is_only && (def->form & FORM_WHOLE_KEY))) {
         field = row_part_field(def, key, column);
     }
-    if (field.json == NULL && is_only && !(def->form & FORM_WHOLE_KEY) &&
+    if (field.json == NULL && !(def->form & FORM_WHOLE_KEY) &&
         row_part_name(def, key, column) != NULL) {
-        return row_builder_refuse(builder, column->name,
-                                  "null in the record's key, so it identifies no row");
+        if (builder->row->key->is_primary && change_writes_row(builder->change) &&
+            key_is_partly_null(builder)) {
+            return refuse_null_in_primary(builder, column);
+        }
+        if (is_only) {
+            return row_builder_refuse(builder, column->name,
+                                      "null in the record's key, so it identifies no row");
+        }
     }
     if ((field.json != NULL || is_only) && !check_key_agrees(builder, column, field.json)) {
         return false;

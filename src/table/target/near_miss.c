@@ -6,13 +6,11 @@
 #include <ctype.h>
 #include <yyjson.h>
 
-#define SEPARATORS "_-. "
-
 bool near_miss_names(const char *a, const char *b)
 {
     for (;; a++, b++) {
-        a += strspn(a, SEPARATORS);
-        b += strspn(b, SEPARATORS);
+        a += strspn(a, NEAR_MISS_SEPARATORS);
+        b += strspn(b, NEAR_MISS_SEPARATORS);
         if (tolower((unsigned char)*a) != tolower((unsigned char)*b)) {
             return false;
         }
@@ -103,5 +101,69 @@ bool near_miss_judge(const struct targets *targets, struct target *target,
     }
     column->is_near_miss = true;
     target_begin_run(target);
+    return true;
+}
+
+/* ---- a key column that the source has renamed ---- */
+
+/* The only column of the key for which the source has no field; else NULL. */
+static const struct column *key_column_gone(const struct table_def *def,
+                                            const struct table_key *key,
+                                            const struct source_table *source)
+{
+    const struct column *gone = NULL;
+    size_t count = 0;
+
+    for (size_t i = 0; i < key->count; i++) {
+        const struct column *column = &def->columns[key->columns[i]];
+
+        if (column->source == FROM_FIELD && row_source_field(source, def, column) == NULL) {
+            gone = column;
+            count++;
+        }
+    }
+    return count == 1 ? gone : NULL;
+}
+
+bool near_miss_refuse_renamed_key(const struct topic_target *topic, const struct change *change,
+                                  struct row *row)
+{
+    const struct table_def *def = topic->target->def;
+    const struct source_table *source = &topic->drift.source;
+    const struct column *gone = row->key != NULL ? key_column_gone(def, row->key, source) : NULL;
+    yyjson_obj_iter names = yyjson_obj_iter_with(change->key.json);
+    const char *field = NULL;
+    size_t count = 0;
+    char *quoted;
+    char *drop;
+
+    for (yyjson_val *name; gone != NULL && (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        const char *text = change_json_name(name);
+        const struct source_field *known = source_table_field(source, text);
+        const struct column *column = table_def_field_column(def, text, strlen(text), 0);
+
+        if (known != NULL && known->has_joined_key &&
+            (column == NULL || !table_key_has(row->key, (size_t)(column - def->columns)))) {
+            field = text;
+            count++;
+        }
+    }
+    if (count != 1) {
+        return false;
+    }
+    /* A table that is created from events of both kinds has both columns. */
+    quoted = strbuf_quote(field_map_column_name(def->map, field), '"');
+    drop = table_def_field_column(def, field, strlen(field), 0) != NULL
+               ? mem_print("ALTER TABLE %s DROP COLUMN %s; ", def->root_name, quoted)
+               : mem_text("");
+    (void)row_refuse_table(row,
+                           "%s: the source's key has the field %.63s in place of %s. If that is "
+                           "another column, see oncesink-drift(7), A changed key. If the source "
+                           "has only renamed it, %srun: %sALTER TABLE %s RENAME COLUMN %s TO %s;",
+                           def->name, field, gone->name,
+                           def->dialect->is_ledger ? "stop the job and " : "", drop, def->root_name,
+                           gone->sql_name, quoted);
+    free(drop);
+    free(quoted);
     return true;
 }

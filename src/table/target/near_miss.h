@@ -9,6 +9,8 @@
 
 #include "table/target/stored_mapping.h"
 
+#define NEAR_MISS_SEPARATORS "_-. "
+
 /* The names are equal but for case and separators. */
 bool near_miss_names(const char *a, const char *b);
 
@@ -18,5 +20,10 @@ bool near_miss_find(const struct targets *targets, struct target *target, const 
 /* ERR_SETTINGS: the column has values, which the job must not give up. */
 MUST_CHECK bool near_miss_judge(const struct targets *targets, struct target *target,
                                 const struct table_catalog *catalog, struct err *err);
+
+/* After row_make has found a fault of the table. True: the source's key has a new field in place of
+ * one that is gone, and row->fault now has the statement that renames its column. */
+bool near_miss_refuse_renamed_key(const struct topic_target *topic, const struct change *change,
+                                  struct row *row);
 
 #endif
