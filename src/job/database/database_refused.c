@@ -12,6 +12,7 @@
 #include "job/core/topics_outputs.h"
 #include "job/stage/pipeline.h"
 #include "ledger/ledger_edit.h"
+#include "table/target/target_begin.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -226,7 +227,18 @@ static char *refused_advice(const struct database_refused *refused,
     const struct job *job = refused->job;
     const char *policy =
         pipeline_advise_policy(pipeline_can_keep(job->runtime.config, job->pipeline));
+    struct targets *targets = output_table_targets(job->pipeline->table);
+    const char *replica = targets != NULL && row->origin.topic != NULL &&
+                                  strstr(row->reason, "violates foreign key constraint") != NULL
+                              ? targets_advise_replica(targets, row->origin.topic)
+                              : NULL;
 
+    /* The row is right, and must not be set aside. */
+    if (replica != NULL) {
+        return mem_print(" if only the copy has that foreign key. The source has checked its own, "
+                         "but a child's event may come before its parent's. So %s",
+                         replica);
+    }
     if (job->active.complete) {
         return mem_text(", then start again");
     }

@@ -10,6 +10,11 @@
 #define REPLICA_ADVICE                                                                             \
     "add this to output.database, after ? or &: options=-csession_replication_role%3Dreplica"
 
+#define HAS_TRIGGER                                                                                \
+    "%s has a row trigger or a rule, which may change what Debezium has sent; see "                \
+    "oncesink-debezium(7), Foreign keys and triggers. If it is meant for the copy, write ENABLE "  \
+    "ALWAYS for DISABLE"
+
 bool target_blame(const struct target *target, struct err *err)
 {
     return target->topics.count > 0 && err_about(err, target->topics.items[0]);
@@ -37,7 +42,9 @@ char *target_doubt_name(const struct targets *targets, const struct target *targ
     char *quoted = strbuf_quote(other, '"');
     char *name =
         target->schema != NULL ? mem_print("%s.%s", target->schema, quoted) : mem_text(quoted);
-    bool is_near = near_miss_names(name, target->sql_name);
+    /* Debezium writes _ for each letter outside ASCII, so such names have nothing to compare. */
+    bool is_near = other[strspn(other, NEAR_MISS_SEPARATORS)] != '\0' &&
+                   near_miss_names(name, target->sql_name);
 
     for (size_t i = 0; is_near && i < targets->count; i++) {
         is_near = !dialect_is_same_name(targets->dialect, name, targets->items[i]->sql_name);
@@ -56,6 +63,16 @@ static bool topic_is_of_postgres(const struct topic_target *topic)
 {
     return drift_is_known(&topic->drift) &&
            strcmp(topic->drift.source.connector, "postgresql") == 0;
+}
+
+const char *targets_advise_replica(struct targets *targets, const char *topic)
+{
+    for (size_t i = 0; i < targets->topic_count; i++) {
+        if (drift_is_of_mysql(&targets->topics[i]->drift)) {
+            return NULL;
+        }
+    }
+    return topic_is_of_postgres(targets_find_topic(targets, topic)) ? REPLICA_ADVICE : NULL;
 }
 
 /* A member of the definition's JSON; NULL = it has none. */
@@ -80,37 +97,38 @@ static bool topic_check_ledger_cascade(const struct topic_target *topic,
                    def->name, cascading);
 }
 
-static bool topic_check_side_effects(const struct topic_target *topic, bool has_mysql,
+static bool topic_check_side_effects(struct targets *targets, const struct topic_target *topic,
                                      struct err *err)
 {
     const struct target *target = topic->target;
     const struct target *parent = target->cascading_parent;
     const char *disabling = def_statement(target->def, "disabling");
+    const char *replica =
+        parent != NULL || disabling != NULL ? targets_advise_replica(targets, topic->topic) : NULL;
 
     /* Nothing orders the events of two topics across batches. */
-    if (!has_mysql && topic_is_of_postgres(topic) && parent != NULL && parent->def != NULL) {
+    if (replica != NULL && parent != NULL && parent->def != NULL) {
         return err_set(err, ERR_SETTINGS, 0,
                        "a delete in %s cascades to %s (ON DELETE), and the job fills both. A "
                        "parent's delete that it reads late would hit newer rows of the child. The "
                        "source sends the child's changes itself; see oncesink-debezium(7), Foreign "
                        "keys and triggers. Drop that foreign key, or %s",
-                       parent->def->name, target->def->name, REPLICA_ADVICE);
+                       parent->def->name, target->def->name, replica);
     }
-    return disabling == NULL || !drift_is_known(&topic->drift) ||
-           err_set(err, ERR_SETTINGS, 0,
-                   "%s has a row trigger or a rule, which may change what Debezium has sent; see "
-                   "oncesink-debezium(7), Foreign keys and triggers. If it is meant for the copy, "
-                   "write ENABLE ALWAYS for DISABLE in what follows. Run: %s",
-                   target->def->name, disabling);
+    if (disabling == NULL || !drift_is_known(&topic->drift)) {
+        return true;
+    }
+    /* The option also turns off the foreign keys, which would stop the job next. */
+    if (replica != NULL) {
+        return err_set(err, ERR_SETTINGS, 0, HAS_TRIGGER " in: %s Otherwise %s", target->def->name,
+                       disabling, replica);
+    }
+    return err_set(err, ERR_SETTINGS, 0, HAS_TRIGGER " in what follows. Run: %s", target->def->name,
+                   disabling);
 }
 
 bool targets_check_side_effects(struct targets *targets, struct err *err)
 {
-    bool has_mysql = false; /* its copy needs its cascades */
-
-    for (size_t i = 0; i < targets->topic_count; i++) {
-        has_mysql |= drift_is_of_mysql(&targets->topics[i]->drift);
-    }
     for (size_t i = 0; i < targets->topic_count; i++) {
         const struct topic_target *topic = targets->topics[i];
         const struct target *target = topic->target;
@@ -121,7 +139,7 @@ bool targets_check_side_effects(struct targets *targets, struct err *err)
         if (is_changed && target->def != NULL &&
             !(targets->dialect->is_ledger
                   ? topic_check_ledger_cascade(topic, &targets->config->table, err)
-                  : topic_check_side_effects(topic, has_mysql, err))) {
+                  : topic_check_side_effects(targets, topic, err))) {
             return err_about(err, topic->topic);
         }
     }

@@ -22,6 +22,10 @@ bool target_refuse_creation(const struct target *target, const char *why, const 
 char *target_doubt_name(const struct targets *targets, const struct target *target,
                         const char *other);
 
+/* The end of a message, with the option that turns off foreign keys and triggers. NULL: the topic
+ * has no events of PostgreSQL, or the job also copies MySQL, and so needs its cascades. */
+const char *targets_advise_replica(struct targets *targets, const char *topic);
+
 /* After a run's records were read. ERR_SETTINGS: PostgreSQL would run a trigger or a cascade for
  * change events, which the source has run already. Or the ledger wouldn't run a cascade that its
  * tables ask for. */

@@ -124,9 +124,9 @@ def test_a_trigger_fires_for_change_events_only_if_it_is_meant(line, way, value)
     log = line.run(code=78)
     assert rows(line) == [(1, 0)]
     if way == "replica":
-        line.flags.append(f"-Xoutput.database={line.database.address}?options=-csession_replication_role%3Dreplica")
+        line.flags.append(f"-Xoutput.database={line.database.address}?" + re.search("options=.*", log)[0])
     else:
-        paste(line, log.replace("DISABLE", way))
+        line.execute(re.search("in: (.*;) Otherwise", log)[1].replace("DISABLE", way))
     line.run()
     assert rows(line) == [(1, 0), (2, value)]
 

@@ -28,8 +28,8 @@ def send(line, key, **fields):
     line.send((json.dumps({"id": key}).encode(), json.dumps({"id": key, **fields}).encode()))
 
 
-def send_event(line, source, *values):
-    line.send(tuple(part.encode() for part in source.event(*values)))
+def send_event(line, source, *values, **how):
+    line.send(tuple(part.encode() for part in source.event(*values, **how)))
 
 
 def check(line, *words, code):
@@ -145,21 +145,54 @@ def test_a_table_that_is_gone_is_found(line):
 
 
 @IN_POSTGRES
-def test_each_table_gets_its_statement(line):
+@pytest.mark.parametrize("way", ["statements", "option"])
+def test_triggers_get_a_statement_each_behind_mysql_and_one_option_behind_postgres(line, way):
     a, b, c = several(line, "a", "b", "c")
     line.execute("CREATE TABLE a (id int PRIMARY KEY, v int); CREATE TABLE b (LIKE a INCLUDING ALL); CREATE TABLE c (LIKE a INCLUDING ALL)")
     for topic in a, b, c:
-        send_event(topic, Table(v=INT), 1, 1)
+        send_event(topic, Table(v=INT), 1, 1, **({} if way == "option" else {"mysql": "shop"}))
     line.run()
     line.execute("""CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RETURN new; END';
         CREATE TRIGGER f BEFORE INSERT ON a FOR EACH ROW EXECUTE FUNCTION f();
         CREATE TRIGGER f BEFORE INSERT ON b FOR EACH ROW EXECUTE FUNCTION f()""")
-    statements = re.findall(r"Run: (.*)", check(line, code=77))
+    said = check(line, code=77)
+    statements = re.findall(r"Run: (.*)", said)
+    if way == "option":
+        assert not statements
+        line.flags.append(f"-Xoutput.database={line.database.address}?" + re.search("^options=.*", said, re.M)[0])
+        assert_needs_nothing(line)
+        line.flags.pop()
+        statements = re.findall(r"in: (.*;) Otherwise", said)
     assert len(statements) == 2
     line.execute("".join(statements))
     assert_needs_nothing(line)
     line.execute("ALTER TABLE c ADD FOREIGN KEY (v) REFERENCES a ON DELETE CASCADE")
-    assert "\noptions=-csession_replication_role%3Dreplica\n" in check(line, code=77)
+    assert ("\noptions=-csession_replication_role%3Dreplica\n" in check(line, code=77 if way == "option" else 0)) == (way == "option")
+
+
+@IN_POSTGRES
+def test_a_child_before_its_parent_gets_the_option_and_is_not_set_aside(line):
+    parent, child = several(line, "parent", "child")
+    line.execute("CREATE TABLE parent (id int PRIMARY KEY, v int); CREATE TABLE child (id int PRIMARY KEY, v int REFERENCES parent)")
+    send_event(child, Table(v=INT), 1, 7)
+    line.flags.append("-Xon.bad.record=stop")
+    for _ in "first", "again":
+        log = line.run(code=77)
+        assert "skip" not in log and "on.bad.record" not in log
+    line.flags.append(f"-Xoutput.database={line.database.address}?" + re.search("options=.*", log)[0])
+    line.run()
+    assert line.database.rows("TABLE child") == [(1, 7)]
+
+
+@pytest.mark.parametrize("line", ["sqlite", "postgres"], indirect=True)
+def test_a_name_of_underscores_is_not_nearly_that_of_another_table(line):
+    line.flags[line.flags.index("--table") + 1] = "__"
+    line.flags.append(KEYED)
+    send(line, 1, v=1)
+    assert_needs_nothing(line)
+    line.flags[line.flags.index("--table") + 1] = "___"
+    create(line, "CREATE TABLE _ (id int)")
+    line.run()
 
 
 @pytest.mark.parametrize("line, flags", [("sqlite", []), ("postgres", []),

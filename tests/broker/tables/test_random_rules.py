@@ -28,7 +28,7 @@ from sql_case import Case
 ROUNDS = 40 if SOAK else 4 if FULL else 1
 CLEAN_DRAWS = 10    # in a round, beside one draw for each trap
 # A line ends with its sentence, or with the parentheses around a bad record's reason.
-LINE = re.compile(r"(output(\.\w+)+ = |options=|ALTER TABLE |CREATE |sqlite3 ).+?(?=\. [A-Z]| To leave |, or | and |\): |; it is|$)", re.M)
+LINE = re.compile(r"(output(\.\w+)+ = |options=|ALTER TABLE |CREATE |sqlite3 ).+?(?=\. [A-Z]| To leave | Otherwise |, or | and |\): |; it is|$)", re.M)
 
 
 class Play:
