@@ -62,6 +62,28 @@ static bool table_run_meet_renamed_key(struct table_run *table_run,
     return true;
 }
 
+/* A delete may be the first event with a longer key. The statement that extends the table's key
+ * needs the new column. */
+static void table_run_note_key_fields(struct table_run *table_run, const struct topic_target *topic,
+                                      const struct change *change)
+{
+    struct target *target = topic->target;
+    yyjson_obj_iter names = yyjson_obj_iter_with(change->key.json);
+    struct change keyed = *change;
+
+    keyed.row = change->key;
+    for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
+        const char *text = change_json_name(name);
+        const struct source_field *field = source_table_field(&topic->drift.source, text);
+
+        if (field != NULL && field->has_joined_key && !field_map_excludes(topic->map, text) &&
+            table_def_field_column(target->def, text, strlen(text), 0) == NULL &&
+            ddl_add_field(&target->ddl, target->def, &keyed, name)) {
+            table_run->needs_ddl = target->needs_ddl = true;
+        }
+    }
+}
+
 void table_run_note_extras(struct table_run *table_run, const struct topic_target *topic,
                            const struct change *change)
 {
@@ -86,6 +108,9 @@ void table_run_note_extras(struct table_run *table_run, const struct topic_targe
     }
     if (!settings->create_columns || (target->def->form & FORM_KEEPS_ENVELOPE)) {
         return;
+    }
+    if (row->is_table_fault && change->op == CHANGE_DELETE) {
+        table_run_note_key_fields(table_run, topic, change);
     }
     for (size_t i = 0; change->row.json != NULL && i < row->extra_count; i++) {
         /* The record may be refused for its capitals. Then the user renames the column. */

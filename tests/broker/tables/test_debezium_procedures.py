@@ -163,6 +163,7 @@ def test_the_job_goes_on_after_a_changed_key(shop):
     fill, rekey, settings, repair = blocks("oncesink-drift.7", "A changed key")
     shop.change("""UPDATE orders SET state = 'paid';
                    ALTER TABLE orders ADD tenant int DEFAULT 1, DROP CONSTRAINT orders_pkey, ADD PRIMARY KEY (tenant, id);
+                   ALTER TABLE orders ALTER tenant DROP DEFAULT;
                    DELETE FROM orders WHERE id = 2; INSERT INTO orders (id, tenant) VALUES (1, 2)""", code=77)
     assert 'SET "tenant" = VALUE WHERE "tenant" IS NULL' in shop.job.log()
     shop.in_copy(fill)
