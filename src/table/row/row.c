@@ -173,8 +173,8 @@ static bool make_new_row(struct row_builder *builder)
                                 "%s: an update or a delete would become a new row, as no key of "
                                 "the table finds its old one. For a copy of the source, give the "
                                 "table its source's key, and set output.table.key = key. For a log "
-                                "of changes in each of the job's tables, set: output.table.key = "
-                                "none",
+                                "of changes in this table alone, add a column op of text. For one "
+                                "in each of the job's tables, set: output.table.key = none",
                                 def->name);
     }
     builder->row->op = ROW_WRITE;
