@@ -158,13 +158,31 @@ class TableJob:
     def until_end(self):
         assert self.service.run("--until-end") == 0, self.service.log_tail()
 
+    def run_sql(self, statement):
+        if self.case.in_database:
+            self.database.run(statement)
+            return
+        self.service.close_ledger()
+        with contextlib.closing(sqlite3.connect(self.service.ledger, isolation_level=None)) as ledger:
+            ledger.execute(statement)
+
     def upgrade(self):
-        """The tables are narrow on purpose. So today's program finishes the open batch, and asks for one line."""
-        if self.service.run("--until-end") == 77:
-            line = re.search(r"To leave them out, set: output.table.exclude = (.*)", self.service.log())
-            assert line, self.service.log_tail()
-            self.service.settings["output.table.exclude"] = line[1]
-        self.until_end()
+        """The tables are narrow on purpose, and one is a log. Today's program asks once whether each of these is meant."""
+        asked = set()
+        while (code := self.service.run("--until-end")) == 77:
+            line = re.search(r"To leave them out, set: output.table.exclude = (.*)|add a column op", self.service.log())
+            assert line and line[0] not in asked, self.service.log_tail()
+            asked.add(line[0])
+            if line[1]:
+                self.service.settings["output.table.exclude"] = line[1]
+            else:
+                self.run_sql(f'ALTER TABLE "{self.name}-log" ADD op text')
+                if not self.case.in_database:
+                    pipeline = self.service.folder / "pipeline.sql"
+                    pipeline.write_text(pipeline.read_text().replace("kafka_key TEXT)", "kafka_key TEXT, op text)"))
+        assert code == 0, self.service.log_tail()
+        if "add a column op" in asked:      # the release's tables lack it
+            self.run_sql(f'ALTER TABLE "{self.name}-log" DROP op')
 
     def dead_letters(self):
         def committed():
@@ -185,6 +203,12 @@ class TableJob:
                 return self.database.run(f'COPY "{table}" TO STDOUT').splitlines()
             return [json.dumps(tuple(row)) for row in self.service.rows(f'SELECT * FROM "{table}"')]
         return {"refused": self.dead_letters(), **{table: sorted(lines(table)) for table in self.tables}}
+
+
+def with_defaults(whole):
+    """For a null from SQL in `paid`, the releases wrote the column's default. Today's program writes NULL."""
+    return {table: sorted(re.sub(r"^((?:[^\t]*\t){3})\\N", r"\1f", line) for line in rows) if table.endswith("-orders") else rows
+            for table, rows in whole.items()}
 
 
 def dump_of(database):

@@ -258,5 +258,5 @@ def test_the_repair_gets_the_password_but_no_ledger_and_waits_for_a_person_after
     said = machine.run("journalctl --sync; journalctl -o cat -u oncesink-repair@orders").stdout
     assert ("oncesink secret repair --watch --yes --metrics /run/oncesink-repair/orders/orders.prom "
             "/etc/oncesink/orders.conf\n755\n755\n") in said, said
-    assert "Read-only file system" in said, said
+    assert "Permission denied" in said, said
     assert machine.run("systemctl show --value -p ExecMainStatus oncesink-repair@orders").stdout == "78\n"

@@ -450,7 +450,8 @@ def test_the_check_warns_of_acls_that_only_some_rows_need(at, new_job, name, tmp
 
 
 def test_a_rehearsal_needs_no_acl_for_the_jobs_own_group(at, new_job, name, database):
-    job = new_job(settings={"output.table": "t", "output.database": database.address, "input.start": f"group:sink-{name}"})
+    job = new_job(settings={"output.table": "t", "output.database": database.address, "input.start": f"group:sink-{name}",
+                            "output.table.key": "none", "output.table.exclude": "t.id, t.items"})
     database.run("CREATE TABLE t (kafka_partition int, kafka_offset bigint); INSERT INTO t VALUES (0, 0)")
     at("feed", topics={f"{name}-in": [0]}, count=1, style="json")
     at("alter_group", group=f"sink-{name}", offsets={f"{name}-in": {0: 1}})

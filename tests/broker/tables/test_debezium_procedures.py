@@ -112,7 +112,7 @@ def test_the_application_goes_on_in_the_copy_after_a_cut_over(shop):
     shop.source.run(grant.replace("reader", f"{shop.name}_reader"))
     assert re.search(r"^-.*is_gift boolean DEFAULT false.*^-[^\n]*AS IDENTITY", shop.shell(diff, code=1), re.M | re.S)
     shop.shell(sequences, code=3)       # the rehearsal finds the missing sequence, too
-    shop.source.run(re.search(r"ALTER ROLE \S+ BYPASSRLS", shop.recover(compare, code=2))[0])
+    shop.source.run(re.search(r"ALTER ROLE \S+ BYPASSRLS", shop.recover(compare, code=77))[0])
     shop.recover(repair)
     shop.in_copy("""ALTER TABLE orders ALTER is_gift SET DEFAULT false, ALTER is_gift SET NOT NULL;
                     ALTER TABLE refunds ALTER id ADD GENERATED ALWAYS AS IDENTITY; ALTER TABLE customers ENABLE ROW LEVEL SECURITY""")
