@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """The one line that makes a SQLite file of a topic, with --append and without.
 
     tests/bench/append.py [BUILD] [--rows N] [--rounds N] [--folder DIR]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """oncesink-recover compare, beside pg_comparator and reladiff.
 
     tests/bench/compare.py [--rows N] [--rounds N] [speed] [memory] [mysql]

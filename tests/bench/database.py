@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Rows into PostgreSQL with output.table, beside plain_rows.c, which does the same with COPY and without a ledger.
 
     tests/bench/database.py [append|upsert|bad|shared-append|shared-upsert …] [--records N] [--rounds N]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Debezium's JSON events into PostgreSQL, beside Debezium's own JDBC sink.
 
     tests/bench/debezium.py [ROW …] [--events N] [--rounds N]

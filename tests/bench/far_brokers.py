@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Rate, memory and latency with a broker that is far away, beside the transactional loop of franz-go.
 
     tests/bench/far_brokers.py rate|latency [JOB …] [--delays MS …] [--partitions N …] [--set NAME=VALUE …]

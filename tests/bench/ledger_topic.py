@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What ledger.topic costs, and how soon another machine goes on, beside Kafka Streams.
 
     tests/bench/ledger_topic.py [PART…] [--build BUILD] [--before BUILD] [--records N] [--rounds N] [--megabytes N N]

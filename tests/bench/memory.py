@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """How much memory the process takes at most, for records of some sizes, budgets and numbers of partitions.
 
     tests/bench/memory.py [--mode idempotent|transactional] [--sizes BYTES,…] [--memory MIB,…] [--partitions N,…]

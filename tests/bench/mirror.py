@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Copying a topic from one Kafka cluster to another, beside MirrorMaker 2.
 
     tests/bench/mirror.py [product|mm2|mm2-tuned|mm2-once|mm2-once-tuned …] [--rounds N] [--records N] [--json FILE]

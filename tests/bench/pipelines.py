@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What SQL over each batch costs, from end to end on a real Kafka, beside a plain copy.
 
     tests/bench/pipelines.py [NAME …] [--records N] [--rounds N] [--sync-ms MS]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Rows with a text key into a table of the ledger, beside sqlite3's .import with a cache of 32 MB.
 
     tests/bench/random_keys.py [BUILD…] [--rows N …] [--keys rising|random …] [--rounds N] [--folder DIR]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Speed and footprint of the relay, on one real Kafka 4.3.1: what the product costs beside the floor, and its service
 figures, as one table.
 

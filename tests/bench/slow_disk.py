@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What a slow disk under the ledger costs a transactional copy.
 
     tests/bench/slow_disk.py [BUILD…] [--rounds N]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """A slow sink under back-pressure: the job on a real Kafka beside oncesink-simulate with the same load and speed.
 
     tests/bench/slow_sink.py [--mode idempotent|transactional] [--delay-us N] [--interval MS] [--initial N]

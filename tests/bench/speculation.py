@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """Speculation, with and without, on three real brokers that lead an input partition each.
 
     tests/bench/speculation.py [slow|fast|skewed|empty …] [--answer-ms MS] [--seconds S] [--pairs N] [--json FILE]

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """What a job costs while it keeps up: CPU, requests and latency, beside franz-go, Kafka Streams and an older build.
 
     tests/bench/steady.py [JOB …] [--rates N …] [--before BUILD] [--interval MS] [--delay MS] [--backlog]

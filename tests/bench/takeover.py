@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/env python3
 """How long readers wait when one of two processes that share a job is killed, beside Kafka Streams.
 
     tests/bench/takeover.py [product|streams|streams-6s …] [--kills N]

@@ -5,7 +5,7 @@ setup() {
     root=$(cd "$BATS_TEST_DIRNAME/../.." && pwd)
     PATH=$root/build/${ONCESINK_PRESET:-debug}:$PATH
     cd "$BATS_TEST_TMPDIR" || return
-    nobody=127.0.0.1:$(/usr/bin/python3 -c 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])')
+    nobody=127.0.0.1:$(python3 -c 'import socket; print(socket.create_server(("127.0.0.1", 0)).getsockname()[1])')
     printf 'job.name = shop\nbootstrap.servers = %s\ninput.topics = orders\n' "$nobody" >plain.conf
     { cat plain.conf; printf 'output.table = orders\noutput.database = postgresql://%s/copy\n' "$nobody"; } >table.conf
 }

@@ -9,7 +9,7 @@ setup() {
 }
 
 @test "every link leads to a file, and to a heading in it" {
-    /usr/bin/python3 - <<'END'
+    python3 - <<'END'
 import pathlib, re, subprocess
 
 def anchors_of(page):
@@ -33,7 +33,7 @@ END
 
 # A citation is "PAGE(7)", "man PAGE", or "PAGE(7), HEADING". It may run over several lines.
 @test "the manuals and headings that messages, comments and installed files cite are there" {
-    /usr/bin/python3 - <<'END'
+    python3 - <<'END'
 import pathlib, re, subprocess
 
 files = subprocess.check_output(["git", "grep", "-lI", "oncesink", "src", "tools", ":!*.md"], text=True).split()
@@ -65,7 +65,7 @@ END
 }
 
 @test "the demo of a shared job ends well, and leaves nothing behind" {
-    TMPDIR=$BATS_TEST_TMPDIR /usr/bin/python3 -B tools/demos/shared.py
+    TMPDIR=$BATS_TEST_TMPDIR python3 -B tools/demos/shared.py
     [ -z "$(ls -A "$BATS_TEST_TMPDIR")" ]
 }
 

@@ -72,7 +72,7 @@ setup() {
     for page in "$man"/*.[1-9].md; do
         blocks json "$page" >policy
         [ -s policy ] || continue
-        /usr/bin/python3 -m json.tool policy >/dev/null || { echo "$page"; return 1; }
+        python3 -m json.tool policy >/dev/null || { echo "$page"; return 1; }
         checked=$((checked + 1))
     done
     [ "$checked" -ge 1 ]
@@ -207,7 +207,7 @@ takes() {
 @test "oncesink-rates(7) has every value of limited_by" {
     echo '-1 10' >load
     oncesink-simulate run --config job.conf --arrivals load --speed 100 --json | tail -n 1 |
-        /usr/bin/python3 -c 'import json, sys; print(*json.load(sys.stdin)["limited_by"], sep="\n")' |
+        python3 -c 'import json, sys; print(*json.load(sys.stdin)["limited_by"], sep="\n")' |
         sort >in_code
     [ "$(wc -l <in_code)" -ge 7 ]
     sed -n '/^## What limited a batch/,/^## /s/^- `\([a-z]*\)`: .*/\1/p' "$rates" | sort | diff - in_code
@@ -216,7 +216,7 @@ takes() {
 # ── oncesink-tables(7) ──────────────────────────────────────────────────────────────────────────
 
 @test "each kind of table gets the rows that oncesink-tables(7) shows" {
-    /usr/bin/python3 - "$man/oncesink-tables.7.md" <<'END'
+    python3 - "$man/oncesink-tables.7.md" <<'END'
 import json, pathlib, re, subprocess, sys
 
 section = re.search(r"^## Which kind of table\n(.*?)^#", pathlib.Path(sys.argv[1]).read_text(), re.M | re.S)[1]

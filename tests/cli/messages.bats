@@ -7,7 +7,7 @@ setup() {
 }
 
 @test "each quoted message is in the source, and each warning on the troubleshooting page" {
-    /usr/bin/python3 "$root/tests/cli/messages.py" "$root"
+    python3 "$root/tests/cli/messages.py" "$root"
 }
 
 @test "a new warning and a reworded message are noticed" {
@@ -23,7 +23,7 @@ setup() {
     drift_add_sign(drift, "a new sign", names, effect);
 END
     sed -i 's/the ledger is stale/the ledger is dusty/' src/man/oncesink-troubleshooting.7.md
-    run /usr/bin/python3 "$root/tests/cli/messages.py" .
+    run python3 "$root/tests/cli/messages.py" .
     [ "$status" -eq 1 ]
     for words in 'a new '{warning,line,loss,sign} 'page: %s' 'has no effect' 'is dusty' 'WARN_ZERO_KEY has 2'; do
         [[ $output == *"$words"* ]] || { echo "$words: $output"; return 1; }
@@ -40,6 +40,6 @@ assert f"{count} records went up in smoke" in answer.text
 job.service.await_log(r"waiting \d+ s for better weather")
 assert "the ledger is stale" not in service.log() and "the table t is new and empty" in service.log()
 END
-    run /usr/bin/python3 "$root/tests/cli/messages.py" .
+    run python3 "$root/tests/cli/messages.py" .
     [ "$(grep -o '^test_blind.py:[0-9]*' <<<"$output" | sort | xargs)" = "$(echo test_blind.py:{1,2,3})" ]
 }

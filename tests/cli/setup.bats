@@ -7,10 +7,11 @@ setup() {
     cd "$BATS_TEST_TMPDIR" || return
     mkdir -p tools bin makers mine source/src
     cp "$BATS_TEST_DIRNAME"/../../tools/{setup,library} tools/
-    for program in ar as awk bash cat cp curl cut dirname env find gcc grep gzip mkdir mktemp mv rm sh \
-        sha256sum sort tail tar; do
+    for program in ar as awk bash cat cp curl cut dirname env find grep gzip mkdir mktemp mv rm sh \
+        sha256sum sort tail tar tr; do
         ln -s "$(PATH=/usr/bin command -v $program)" bin/
     done
+    ln -s "$(command -v gcc)" "$(command -v cmake)" bin/
     pin 'int answer = 42;'
     unset ONCESINK_SOURCES
 }
@@ -25,7 +26,7 @@ pin() {
 }
 
 there() { PATH=$PWD/bin XDG_CACHE_HOME=$PWD/cache "$@"; }
-stand_in() { printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
+stand_in() { rm -f "$1" && printf '#!/bin/sh\n%s\n' "$2" >"$1" && chmod +x "$1"; }
 
 # A user without root, on a system with apt that has all packages but those that match $1.
 user_lacks() {
@@ -77,15 +78,52 @@ user_lacks() {
 }
 
 @test "without root, one command installs what is missing, also if sudo refuses" {
-    user_lacks 'cmake|lowdown'
+    user_lacks 'curl|lowdown'
     for _ in without_sudo refused; do
         run there tools/setup build
         [ "$status" = 1 ]
-        [ "${lines[-1]}" = "    apt-get update && apt-get install -y --no-install-recommends cmake lowdown" ]
+        [ "${lines[-1]}" = "    apt-get update && apt-get install -y --no-install-recommends curl lowdown" ]
         stand_in bin/sudo false
     done
     stand_in bin/sudo '"$@"'
-    [[ $(there tools/setup build) == *"apt got"*"cmake lowdown"*"built librdkafka yyjson"* ]]
+    [[ $(there tools/setup build) == *"apt got"*"curl lowdown"*"built librdkafka yyjson"* ]]
+}
+
+@test "one message names each program that is missing or too old, before anything is installed" {
+    user_lacks curl
+    stand_in bin/gcc 'echo "gcc (Debian 12.2.0-14+deb12u1) 12.2.0"'
+    stand_in bin/python3 'echo "Python 3.9.2"'
+    stand_in bin/java 'echo "openjdk 25 2025-09-16"'
+    stand_in bin/javac 'echo "javac 26.0.1"'
+    stand_in bin/go '[ "$1" = version ] && echo "go version go1.26.4 linux/amd64"'
+    run there tools/setup bench
+    [ "$status" = 1 ]
+    [ "$output" = "setup: install these programs, put them first in PATH, then try again:
+    gcc 16 or later (found: 12.2.0)
+    python3 3.15 or later (found: 3.9.2)
+    mvn 3.10 or later (found: none)
+    go 1.27 or later (found: 1.26.4)" ]
+}
+
+@test "an environment is made anew for another Python or another list, and only then" {
+    user_lacks nothing
+    stand_in pip true
+    python_is() {
+        stand_in bin/python3 "case \$1 in
+            --version) echo Python $1 ;;
+            -c) echo \$0 ;;
+            -m) mkdir -p \$3/bin && cp pip \$3/bin ;;
+            esac"
+    }
+    ln -s "$(command -v cmp)" bin/
+    echo mkdocs==1 >tools/site.txt
+    python_is 3.15.0
+    [[ $(there tools/setup site) == *installing* ]]
+    [ -z "$(there tools/setup site)" ]
+    python_is 3.16.0
+    [[ $(there tools/setup site) == *installing* ]]
+    echo mkdocs==2 >tools/site.txt
+    [[ $(there tools/setup site) == *installing* ]]
 }
 
 @test "with dnf, the command is dnf's" {
