@@ -1,16 +1,17 @@
 """All C files compile for arm64 without a warning, and the unit tests pass under qemu.
 
-The cross compiler and the libraries are those of a bare Debian 13, so this machine gets no foreign
-architecture. CMake builds librdkafka with that compiler. qemu keeps the host's order of memory
-accesses: a missing barrier doesn't show here.
+The cross compiler and the libraries are those of a bare Debian 14 (testing), the first with GCC 16.
+So this machine gets no foreign architecture. CMake comes from conda-forge, and builds librdkafka with
+that compiler. qemu keeps the host's order of memory accesses: a missing barrier doesn't show here.
 """
 
 import shutil
+import subprocess
 
 from bare_debian import BareDebian
 from machine import CHECKOUT
 
-TOOLS = "cmake g++-aarch64-linux-gnu libc6-dev-arm64-cross ninja-build patch pkgconf-bin qemu-user"
+TOOLS = "g++-aarch64-linux-gnu libc6-dev-arm64-cross ninja-build patch pkgconf-bin qemu-user"
 FOR_ARM64 = """libcmocka-dev libcurl4-openssl-dev libjemalloc-dev liblz4-dev libmicrohttpd-dev libpq-dev
     libsasl2-dev libsqlite3-dev libssl-dev libyyjson-dev libzstd-dev pkgconf zlib1g-dev""".split()
 STEP_S_MAX = 3000
@@ -18,11 +19,14 @@ READS = "c"     # for resume.py
 
 
 def test_it_compiles_and_the_unit_tests_pass(tmp_path):
-    debian = BareDebian("trixie", tmp_path)
+    debian = BareDebian("forky", tmp_path)
     try:
         shutil.copytree(CHECKOUT, debian.path("/source"), symlinks=True,
                         ignore=shutil.ignore_patterns("build", ".git"))
+        subprocess.run(["micromamba", "create", "-q", "-y", "-p", debian.path("/usr/local/cmake"),
+                        "--override-channels", "-c", "conda-forge", "cmake=4.4"], check=True)
         for step in (
+            "ln -s ../cmake/bin/cmake ../cmake/bin/ctest /usr/local/bin/",
             "dpkg --add-architecture arm64; apt-get -q update",
             f"apt-get -qy install --no-install-recommends {TOOLS} " + " ".join(f"{name}:arm64" for name in FOR_ARM64),
             "CC=aarch64-linux-gnu-gcc PKG_CONFIG=aarch64-linux-gnu-pkg-config cmake -S /source -B /build -G Ninja"

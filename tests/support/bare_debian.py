@@ -37,7 +37,7 @@ class BareDebian:
         ran = subprocess.run(
             ["unshare", "--mount", "--pid", "--fork", "--kill-child", f"--root={self.root}", "--mount-proc",
              "setpriv", f"--reuid={user}", f"--regid={user}", "--clear-groups", "env", "-i",
-             "PATH=/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND=noninteractive", "sh", "-ec", command],
+             "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND=noninteractive", "sh", "-ec", command],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
             timeout=timeout_s, preexec_fn=die_with_parent)
         assert not check or ran.returncode == 0, f"{command}: exit {ran.returncode}:\n{ran.stdout}"
