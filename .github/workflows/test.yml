@@ -23,15 +23,20 @@ jobs:
     env:
       LANG: C.UTF-8
     steps:
-      - name: Install git, which the tests need for the history
+      - name: Install git for the history, and curl for tools/toolchain
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends ca-certificates git
+          apt-get install -y --no-install-recommends ca-certificates curl git
           git config --system --add safe.directory '*'
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0
           persist-credentials: false
+      - uses: mamba-org/setup-micromamba@v3
+        with:
+          init-shell: none
+      - name: Install GCC, CMake, Python, Java and Maven, since Debian's are too old
+        run: tools/toolchain test /usr/local
       - run: tools/test
       - if: ${{ github.event_name == 'schedule' && !cancelled() }}
         run: tools/test --more

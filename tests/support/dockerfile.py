@@ -5,6 +5,7 @@ import shutil
 
 from machine import CHECKOUT
 
+CA_FILE = "/etc/ssl/certs/ca-certificates.crt"
 # For each stage its instructions, as (word, rest of the line).
 BUILD_STAGE, LAST_STAGE = (re.findall(r"^([A-Z]+) (.*)", stage, re.M) for stage in
                            re.split(r"^(?=FROM )", (CHECKOUT / "tools/docker/Dockerfile").read_text(), flags=re.M)[1:])
@@ -20,6 +21,16 @@ def make_context(clone, context):
     return context
 
 
+def make_origins(clone, micromamba, folder):
+    """For the first stage. The program `micromamba` and this machine's certificates stand for micromamba's image."""
+    image = folder / "micromamba"
+    for name in ("bin", "etc/ssl/certs"):
+        (image / name).mkdir(parents=True)
+    shutil.copy(micromamba, image / "bin/micromamba")
+    shutil.copy(CA_FILE, image / CA_FILE[1:])
+    return {"": make_context(clone, folder / "context"), "mambaorg/micromamba:2": image}
+
+
 def follow(stage, root, run, origins):
     """`origins` has the folder for each --from=NAME, and the context under ''. `run` takes a shell command."""
     folder = ""
@@ -30,7 +41,7 @@ def follow(stage, root, run, origins):
             folder = rest.lstrip("/")
             (root / folder).mkdir(parents=True, exist_ok=True)
         elif word == "COPY":
-            origin, patterns, target = re.fullmatch(r"(?:--from=(\w+) )?(.*) (\S*/)", rest).groups("")
+            origin, patterns, target = re.fullmatch(r"(?:--from=(\S+) )?(.*) (\S*/)", rest).groups("")
             target = root / (target[1:] if target.startswith("/") else f"./{folder}/{target}")
             target.mkdir(parents=True, exist_ok=True)
             for pattern in patterns.split():

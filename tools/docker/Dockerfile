@@ -4,6 +4,11 @@
 # For Kubernetes see oncesink-kubernetes(7).
 FROM debian:12-slim AS build
 WORKDIR /oncesink
+# Debian's GCC and CMake are too old. The libraries are Debian's.
+COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/
+COPY --from=mambaorg/micromamba:2 /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/
+COPY tools/toolchain tools/
+RUN tools/toolchain build /usr/local
 # These come first, so that a change of the code doesn't build librdkafka again.
 COPY tools/setup tools/library tools/sources.txt tools/
 COPY tools/librdkafka tools/librdkafka/

@@ -13,9 +13,9 @@ import pytest
 
 from bare_debian import BareDebian, mirror
 from control_group import MemoryLimit
-from dockerfile import BUILD_STAGE, LAST_STAGE, follow, make_context
+from dockerfile import BUILD_STAGE, CA_FILE, LAST_STAGE, follow, make_origins
 from full import in_full_size
-from hardening import assert_linked_hardened
+from hardening import PROGRAMS, assert_linked_hardened, readelf
 from machine import CHECKOUT, Machine
 from manual import blocks
 from mysql import MySQL
@@ -26,7 +26,6 @@ from service import SLOWNESS
 
 CLONES = True       # for resume.py
 COUNT = 3000
-CA_FILE = "/etc/ssl/certs/ca-certificates.crt"
 BUILD = "cmake --build --preset release --target package"
 
 
@@ -48,9 +47,25 @@ def files_of_ours(machine):
     return set(machine.run("find /usr /etc /var/lib -name '*oncesink*'").stdout.split())
 
 
-def test_lintian_finds_no_error(package):
+def assert_lintian_finds_no_error(package):
     found = subprocess.run(["lintian", "--fail-on=error", package], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     assert found.returncode == 0, found.stdout
+
+
+def assert_nothing_of_the_compiler_is_needed(package, folder):
+    """GCC needn't be Debian's. conda-forge's writes its own folder into each program, unless it is told not to."""
+    subprocess.run(["dpkg-deb", "--extract", package, folder], check=True)
+    for program in PROGRAMS:
+        dynamic = readelf("--dynamic", folder / "usr/bin" / program)
+        assert not re.search(r"RPATH|RUNPATH|\[lib(atomic|gomp|stdc\+\+|gcc_s)\.so", dynamic), f"{program}:{dynamic}"
+
+
+def test_lintian_finds_no_error(package):
+    assert_lintian_finds_no_error(package)
+
+
+def test_its_programs_need_nothing_of_the_compiler(package, tmp_path):
+    assert_nothing_of_the_compiler_is_needed(package, tmp_path)
 
 
 def test_its_programs_are_hardened(package, tmp_path):
@@ -120,7 +135,7 @@ def test_on_a_bare_debian_compare_logs_in_to_mysql_over_tls(package, topics, dat
 
 
 def test_the_dockerfile_gets_every_file_that_the_build_reads(tmp_path):
-    follow(BUILD_STAGE, tmp_path, lambda command: None, {"": make_context(CHECKOUT, tmp_path / "context")})
+    follow(BUILD_STAGE, tmp_path, lambda command: None, make_origins(CHECKOUT, "/bin/false", tmp_path))
     source = tmp_path / "oncesink"
     subprocess.run(["cmake", "--preset", "release"], cwd=source, check=True, stdout=subprocess.DEVNULL)
     installed = re.findall(rf'"({source}/(?!build/)[^"]+)"', (source / "build/release/cmake_install.cmake").read_text())
@@ -148,10 +163,18 @@ def builder(tmp_path_factory):
         debian.path("/etc/apt/sources.list").write_text("deb mirror+file:///etc/apt/mirrors bookworm main\n")
         debian.run("rm -rf /var/lib/apt/lists/*")
         follow(BUILD_STAGE, debian.root, functools.partial(build_in, debian),
-               {"": make_context(clone(folder / "clone"), folder / "context")})
+               make_origins(clone(folder / "clone"), shutil.which("micromamba"), folder))
         yield debian
     finally:
         shutil.rmtree(folder)
+
+
+@in_full_size
+def test_the_dockerfiles_package_is_as_sound_as_this_machines(builder, tmp_path):
+    package, = builder.path("/oncesink/build/release").glob("oncesink_*.deb")
+    assert_lintian_finds_no_error(package)
+    assert_nothing_of_the_compiler_is_needed(package, tmp_path)
+    assert_linked_hardened(tmp_path / "usr/bin")
 
 
 @in_full_size
