@@ -3,7 +3,6 @@
 
 #include "base/nearest.h"
 
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -4,8 +4,6 @@
 #ifndef ADVICE_H
 #define ADVICE_H
 
-#include <stdbool.h>
-
 enum { ADVICE_SIZE = 1024 };
 
 struct advice {

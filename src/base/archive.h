@@ -4,8 +4,6 @@
 #ifndef ARCHIVE_H
 #define ARCHIVE_H
 
-#include <stdbool.h>
-
 /* Tells OpenSSL of the host's certificates, for Kafka and libpq, and SASL of the archive's
  * plug-ins. The user's SSL_CERT_FILE and SASL_PATH win. In main, before there is another thread. */
 void archive_init(void);

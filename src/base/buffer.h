@@ -4,7 +4,6 @@
 #define BUFFER_H
 
 #include <assert.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

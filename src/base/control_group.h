@@ -2,7 +2,6 @@
 #ifndef CONTROL_GROUP_H
 #define CONTROL_GROUP_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { CONTROL_GROUP_PATH_SIZE = 512 };

@@ -6,11 +6,10 @@
 #ifndef ERR_H
 #define ERR_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-#define MUST_CHECK __attribute__((warn_unused_result))
+#define MUST_CHECK [[nodiscard]]
 
 /* For the long way of a function that each value passes: the short way then gets inlined. */
 #define OUT_OF_LINE __attribute__((noinline))

@@ -44,7 +44,7 @@ enum { REDIRECTS_MAX = 5 };
 static struct {
     pthread_mutex_t lock;
     bool is_loaded;
-#define CURL_FIELD(name) __typeof__(curl_##name)(*(name));
+#define CURL_FIELD(name) typeof(curl_##name)(*(name));
     CURL_CALLS(CURL_FIELD)
 } curl = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
@@ -151,7 +151,7 @@ static bool add_headers(struct transfer *transfer, const struct fetch_request *r
 
 static void set_tls(const struct transfer *transfer, const struct fetch_tls *tls)
 {
-    __typeof__(curl_easy_setopt) *set = curl.easy_setopt;
+    typeof(curl_easy_setopt) *set = curl.easy_setopt;
     CURL *handle = transfer->handle;
     const char *host_file;
     struct stat file;
@@ -179,7 +179,7 @@ static void set_tls(const struct transfer *transfer, const struct fetch_tls *tls
 
 static void set_request(struct transfer *transfer, const struct fetch_request *request)
 {
-    __typeof__(curl_easy_setopt) *set = curl.easy_setopt;
+    typeof(curl_easy_setopt) *set = curl.easy_setopt;
     CURL *handle = transfer->handle;
     uint32_t timeout_ms = request->timeout_ms > 0 ? request->timeout_ms : FETCH_TIMEOUT_MS;
 

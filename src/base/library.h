@@ -3,7 +3,6 @@
 #define LIBRARY_H
 
 #include <dlfcn.h>
-#include <stdbool.h>
 #include <string.h>
 
 /* `function_out` points to a pointer to a function. False: the library has no such function. */

@@ -7,7 +7,6 @@
 #ifndef LOG_H
 #define LOG_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 enum log_level { LOG_ERROR = 3, LOG_WARNING = 4, LOG_NOTICE = 5, LOG_INFO = 6, LOG_DEBUG = 7 };

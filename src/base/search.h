@@ -10,7 +10,6 @@
 #ifndef SEARCH_H
 #define SEARCH_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct search {

@@ -2,7 +2,6 @@
 #ifndef STRLIST_H
 #define STRLIST_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Zero at first. */

@@ -3,7 +3,6 @@
 #define THREADS_H
 
 #include <pthread.h>
-#include <stdbool.h>
 
 /* For the message about a thread that was refused. The kernel doesn't say which limit it was. */
 #define THREADS_ADVICE                                                                             \

@@ -158,7 +158,7 @@ static void reading_tell_empty_topics(const struct reading *reading, struct chec
 /* ---- a table ---- */
 
 static bool rows_check_follow(struct rows_check *it, struct rehearsal *rehearsal,
-                              struct reading *reading, __typeof__(&rehearsal_discard) take,
+                              struct reading *reading, typeof(&rehearsal_discard) take,
                               struct err *err)
 {
     struct batch_run run = {.batch = &reading->batch, .records = &reading->records};

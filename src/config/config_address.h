@@ -2,7 +2,6 @@
 #ifndef CONFIG_ADDRESS_H
 #define CONFIG_ADDRESS_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/socket.h>
 

@@ -33,7 +33,7 @@ int config_match_last_placeholder(const char *pattern)
 char *config_match_group(const char *match, const char *topic, int group)
 {
     /* regcomp is slow, and the mapping asks for a topic's table with each entry of its lists. */
-    static _Thread_local struct {
+    static thread_local struct {
         char match[MATCH_BYTES_MAX + 1], topic[TOPIC_NAME_MAX + 1];
         regmatch_t groups[MATCH_GROUP_MAX + 1];
         bool matches;

@@ -2,7 +2,6 @@
 #ifndef CONFIG_TIME_H
 #define CONFIG_TIME_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* An ISO 8601 duration of days, hours, minutes and seconds, as Java's Duration reads it: `P1D`,

@@ -4,7 +4,6 @@
 #ifndef AVRO_CHOICES_H
 #define AVRO_CHOICES_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -5,8 +5,6 @@
 
 #include "base/buffer.h"
 
-#include <stdbool.h>
-
 enum { AVRO_DECIMAL_BYTES = 416 }; /* hold 1,000 digits */
 
 /* All digits of at most AVRO_DECIMAL_BYTES, `digits` of them behind the point. */

@@ -9,6 +9,7 @@
 #include <ctype.h>
 #include <endian.h>
 #include <math.h>
+#include <stdckdint.h>
 #include <stdio.h>
 
 void avro_put_long_number(struct buffer *datum, int64_t number)
@@ -122,8 +123,8 @@ static bool read_time(const struct avro_type *type, yyjson_val *value, int64_t *
     /* A local time has no zone; one with a zone would be moved. */
     return !(type->kind == AVRO_TIME && (seconds < 0 || seconds >= day)) &&
            !(type->kind == AVRO_LOCAL_TIMESTAMP && strpbrk(text + 10, "+-") != NULL) &&
-           !__builtin_mul_overflow(seconds, units, number_out) &&
-           !__builtin_add_overflow(*number_out, nanos / (1000000000 / units), number_out);
+           !ckd_mul(number_out, seconds, units) &&
+           !ckd_add(number_out, *number_out, nanos / (1000000000 / units));
 }
 
 /* All that Avro writes as a number. */

@@ -15,7 +15,6 @@
 #ifndef FIELD_TYPE_H
 #define FIELD_TYPE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct avro_type;

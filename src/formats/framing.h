@@ -9,7 +9,6 @@
 #ifndef FRAMING_H
 #define FRAMING_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -2,7 +2,6 @@
 #ifndef JSON_READER_H
 #define JSON_READER_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Zero at first. */

@@ -91,7 +91,7 @@ static const regex_t *pattern_regex(struct json_schema *schema, yyjson_val *text
 bool json_pattern_match(struct json_schema *schema, yyjson_val *pattern, yyjson_val *value,
                         bool *matches_out)
 {
-    static _Thread_local locale_t utf8; /* in the program's locale, a dot would match one byte */
+    static thread_local locale_t utf8; /* in the program's locale, a dot would match one byte */
     regmatch_t whole = {.rm_eo = (regoff_t)yyjson_get_len(value)};
     const regex_t *regex;
     locale_t before;

@@ -5,8 +5,6 @@
 
 #include "formats/json_writer.h"
 
-#include <stdbool.h>
-
 /* In quotes. `seconds` since 1970, and as many nanoseconds more, below a second. Years beyond 9999
  * get more digits. */
 void json_put_time(struct buffer *writer, int64_t seconds, uint32_t nanos);

@@ -3,7 +3,6 @@
 #ifndef PROTO_LOOKUP_H
 #define PROTO_LOOKUP_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -10,22 +10,11 @@ static const struct range {
     uint64_t most;
     const char *wanted;
 } RANGES[PROTO_TYPES] = {
-#define SIGNED_32                                                                                  \
-    {                                                                                              \
-        INT32_MIN, INT32_MAX, "a whole number from -2147483648 to 2147483647"                      \
-    }
-#define UNSIGNED_32                                                                                \
-    {                                                                                              \
-        0, UINT32_MAX, "a whole number from 0 to 4294967295"                                       \
-    }
+#define SIGNED_32   {INT32_MIN, INT32_MAX, "a whole number from -2147483648 to 2147483647"}
+#define UNSIGNED_32 {0, UINT32_MAX, "a whole number from 0 to 4294967295"}
 #define SIGNED_64                                                                                  \
-    {                                                                                              \
-        INT64_MIN, INT64_MAX, "a whole number from -9223372036854775808 to 9223372036854775807"    \
-    }
-#define UNSIGNED_64                                                                                \
-    {                                                                                              \
-        0, UINT64_MAX, "a whole number from 0 to 18446744073709551615"                             \
-    }
+    {INT64_MIN, INT64_MAX, "a whole number from -9223372036854775808 to 9223372036854775807"}
+#define UNSIGNED_64 {0, UINT64_MAX, "a whole number from 0 to 18446744073709551615"}
     [PROTO_INT32] = SIGNED_32,     [PROTO_SINT32] = SIGNED_32,    [PROTO_SFIXED32] = SIGNED_32,
     [PROTO_UINT32] = UNSIGNED_32,  [PROTO_FIXED32] = UNSIGNED_32, [PROTO_INT64] = SIGNED_64,
     [PROTO_SINT64] = SIGNED_64,    [PROTO_SFIXED64] = SIGNED_64,  [PROTO_UINT64] = UNSIGNED_64,

@@ -90,7 +90,7 @@ struct proto_enum {
     struct proto_enum_value {
         const char *name;
         int32_t number;
-    } * values; /* the first one is the default */
+    } *values; /* the first one is the default */
     size_t count;
     bool null; /* google.protobuf.NullValue, which is null in JSON */
     struct proto_numbers by_number;
@@ -140,7 +140,7 @@ struct proto {
         /* A message without fields, in which the others are nested. NULL = the file is imported,
          * but missing. */
         struct proto_message *top;
-    } * files;
+    } *files;
     size_t file_count;
     struct proto_names file_names;
     size_t part_count;

@@ -164,7 +164,7 @@ static struct bundle *bundle_grow(struct bundle *bundle, int32_t room, size_t sl
 
 static size_t held_words(const struct output_record *record)
 {
-    const size_t align = _Alignof(struct held_record);
+    const size_t align = alignof(struct held_record);
     size_t size = offsetof(struct held_record, provenance) + record->provenance_size;
 
     return (size + align - 1) / align * (align / sizeof(void *));

@@ -7,7 +7,6 @@
 
 #include <librdkafka/rdkafka.h>
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Clients made with `conf` tell when they have to wait. The log says it once an hour. */

@@ -5,7 +5,6 @@
 
 #include <librdkafka/rdkafka.h>
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Writes one line for an error event, which has a code and a reason ("PLACE: librdkafka's words").

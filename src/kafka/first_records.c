@@ -50,7 +50,7 @@ void first_records_free(struct first_records *records)
 
 /* `change` assigns or unassigns. If that fails, the item stays unanswered. */
 static void change_assignment(rd_kafka_t *client, const struct first_record *item, int64_t offset,
-                              __typeof__(&rd_kafka_incremental_assign) change)
+                              typeof(&rd_kafka_incremental_assign) change)
 {
     rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new(1);
 

@@ -4,7 +4,6 @@
 #define RECORD_H
 
 #include <librdkafka/rdkafka.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -6,7 +6,6 @@
 #include "protocol/provenance.h"
 
 #include <librdkafka/rdkafka.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 /* Packs the headers (protocol/packed_headers.h). The block is the caller's to free; NULL = no

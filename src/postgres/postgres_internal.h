@@ -26,7 +26,7 @@
 
 /* What we call of libpq. */
 struct libpq {
-#define LIBPQ_MEMBER(name) __typeof__(&(name)) name; /* NOLINT(bugprone-macro-parentheses) */
+#define LIBPQ_MEMBER(name) typeof(&(name)) name; /* NOLINT(bugprone-macro-parentheses) */
     LIBPQ_FUNCTIONS(LIBPQ_MEMBER)
     bool is_loaded;
 };

@@ -453,7 +453,7 @@ struct pipelined {
      * last one of all. */
     struct pipelined_span {
         size_t head, end;
-    } * spans;
+    } *spans;
     size_t count;
     size_t rows; /* of these tables */
     size_t at;   /* the table that the answers have come to */

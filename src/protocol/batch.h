@@ -6,7 +6,6 @@
 #ifndef BATCH_H
 #define BATCH_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

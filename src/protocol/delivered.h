@@ -11,7 +11,6 @@
 #ifndef DELIVERED_H
 #define DELIVERED_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

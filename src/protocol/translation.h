@@ -19,7 +19,6 @@
 #ifndef TRANSLATION_H
 #define TRANSLATION_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct translation {

@@ -3,7 +3,6 @@
 #ifndef USER_SQL_TEXT_H
 #define USER_SQL_TEXT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* A piece of a text; at == end: there is none. */

@@ -11,14 +11,13 @@
 #include <librdkafka/rdkafka.h>
 
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 enum { FLUSH_MS = 30000, EXTRAS_MAX = 16, NUMBER_MAX = 1000 };
 
-static _Noreturn void give_up(const char *what, const char *why)
+[[noreturn]] static void give_up(const char *what, const char *why)
 {
     fprintf(stderr, "%s: %s\n", what, why);
     exit(1);

@@ -11,7 +11,6 @@
 #include <librdkafka/rdkafka.h>
 
 #include <inttypes.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -57,7 +56,7 @@ struct copy {
     bool header;
 };
 
-static _Noreturn void die(const char *what, const char *why)
+[[noreturn]] static void die(const char *what, const char *why)
 {
     fprintf(stderr, "%s: %s\n", what, why);
     exit(1);

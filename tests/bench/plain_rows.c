@@ -31,7 +31,7 @@ static struct {
     size_t size;
 } sink;
 
-static _Noreturn void die(const char *what, const char *why)
+[[noreturn]] static void die(const char *what, const char *why)
 {
     fprintf(stderr, "%s: %s\n", what, why);
     exit(1);

@@ -61,7 +61,7 @@ struct task {
     pthread_t thread;
 };
 
-static _Noreturn __attribute__((format(printf, 1, 2))) void give_up(const char *format, ...)
+[[noreturn]] static __attribute__((format(printf, 1, 2))) void give_up(const char *format, ...)
 {
     va_list args;
 

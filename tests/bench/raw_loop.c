@@ -22,7 +22,6 @@
 
 #include <inttypes.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -63,7 +62,7 @@ struct copy {
     int64_t batch;
 };
 
-static _Noreturn __attribute__((format(printf, 1, 2))) void give_up(const char *format, ...)
+[[noreturn]] static __attribute__((format(printf, 1, 2))) void give_up(const char *format, ...)
 {
     va_list args;
 

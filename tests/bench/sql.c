@@ -40,7 +40,7 @@ static const char ORDERS[] =
     "INSERT INTO revenue SELECT value ->> 'shop', sum(value ->> 'cents') FROM batch GROUP BY 1\n"
     "ON CONFLICT DO UPDATE SET cents = cents + excluded.cents;\n";
 
-static _Noreturn void fail(const char *text)
+[[noreturn]] static void fail(const char *text)
 {
     fprintf(stderr, "%s\n", text);
     exit(1);

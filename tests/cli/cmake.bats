@@ -18,7 +18,7 @@ setup() {
 
     mkdir -p sources rdkafka/packaging/cmake/try_compile
     cat >rdkafka/CMakeLists.txt <<'END'
-cmake_minimum_required(VERSION 3.21)
+cmake_minimum_required(VERSION 4.4)
 project(stand_in NONE)
 file(GLOB added *.added)
 file(WRITE system "${CMAKE_SYSTEM_PROCESSOR}")

@@ -21,8 +21,8 @@
 enum { ROUNDS = 10, STEP_MS = 20, WAIT_MS_MAX = 120000 };
 
 static atomic_bool wrapped;
-static _Thread_local bool asking;
-static _Thread_local int unlocks_until_late;
+static thread_local bool asking;
+static thread_local int unlocks_until_late;
 
 int real_wrlock(pthread_rwlock_t *lock) __asm__("__real_pthread_rwlock_wrlock");
 int late_wrlock(pthread_rwlock_t *lock) __asm__("__wrap_pthread_rwlock_wrlock");

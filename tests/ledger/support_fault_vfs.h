@@ -6,7 +6,6 @@
 #ifndef SUPPORT_FAULT_VFS_H
 #define SUPPORT_FAULT_VFS_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum fault_call {

@@ -49,7 +49,7 @@ static int64_t batch_of(struct ledger *ledger, int64_t named, int64_t offset, in
 static void a_record_belongs_to_the_batch_that_has_read_it(void **state)
 {
     struct ledger *ledger = live();
-    struct ledger_input back = {.topic = (char *)(uintptr_t) "a", .partition = 1, .next_offset = 0};
+    struct ledger_input back = {.topic = (char *)(uintptr_t)"a", .partition = 1, .next_offset = 0};
     struct err err = {0};
 
     (void)state;
@@ -86,7 +86,7 @@ static void recover_batch(struct ledger *ledger, int64_t number, int64_t from)
 static void a_replayed_record_may_name_the_batch_before_a_recovered_one(void **state)
 {
     struct ledger *ledger = live();
-    struct ledger_input back = {.topic = (char *)(uintptr_t) "a", .next_offset = 0};
+    struct ledger_input back = {.topic = (char *)(uintptr_t)"a", .next_offset = 0};
     struct err err = {0};
 
     (void)state;

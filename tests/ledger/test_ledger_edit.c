@@ -67,7 +67,7 @@ static void assert_sound(const char *path)
 
 static void move_inputs(struct ledger *ledger, int64_t to)
 {
-    struct ledger_input input = {.topic = (char *)(uintptr_t) "a", .next_offset = to};
+    struct ledger_input input = {.topic = (char *)(uintptr_t)"a", .next_offset = to};
     struct err err = {0};
 
     input.leader_epoch = -1;
@@ -131,7 +131,7 @@ static void a_staged_batch_in_doubt_is_kept_under_another_number(void **state)
     struct batch batch;
     struct batch found;
     struct progress progress = {
-        .topic = (char *)(uintptr_t) "out", .partition = 1, .offset = 6, .records = 4};
+        .topic = (char *)(uintptr_t)"out", .partition = 1, .offset = 6, .records = 4};
     struct err err = {0};
     bool in_doubt = false;
 
@@ -291,7 +291,7 @@ static void a_record_that_is_given_up_belongs_to_its_topic(void **state)
 {
     const struct ledger_record record = {.topic = "a", .partition = 1, .offset = 150};
     struct ledger_input again = {
-        .topic = (char *)(uintptr_t) "a", .topic_id = "another", .partition = 1};
+        .topic = (char *)(uintptr_t)"a", .topic_id = "another", .partition = 1};
     struct ledger *ledger = live();
     struct err err = {0};
 
@@ -346,7 +346,7 @@ static int64_t lost_until(struct ledger *ledger)
 
 static void an_accepted_loss_belongs_to_these_offsets_of_this_topic(void **state)
 {
-    struct ledger_input input = {.topic = (char *)(uintptr_t) "a",
+    struct ledger_input input = {.topic = (char *)(uintptr_t)"a",
                                  .topic_id = "an id that is learnt",
                                  .partition = 1,
                                  .next_offset = 100};
@@ -396,7 +396,7 @@ static void a_ledger_without_batches_says_so(void **state)
 static void what_is_rewound_is_still_the_same_topic(void **state)
 {
     struct ledger_input input = {
-        .topic = (char *)(uintptr_t) "a", .partition = 1, .next_offset = 100, .leader_epoch = -1};
+        .topic = (char *)(uintptr_t)"a", .partition = 1, .next_offset = 100, .leader_epoch = -1};
     struct ledger *ledger = live();
     struct ledger_beginning began;
     int64_t offset = -1;

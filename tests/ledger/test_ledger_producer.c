@@ -9,7 +9,7 @@
 static const struct producer_id FIRST = {.id = INT64_MAX, .epoch = INT16_MAX};
 static const struct producer_id SECOND = {.id = 0};
 static const struct ledger_output OUTPUT = {
-    .topic = (char *)(uintptr_t) "out", .next_offset = 50, .sequence = INT32_MAX};
+    .topic = (char *)(uintptr_t)"out", .next_offset = 50, .sequence = INT32_MAX};
 
 static void put_id(struct ledger *ledger, struct producer_id id)
 {

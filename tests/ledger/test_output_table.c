@@ -14,14 +14,8 @@
 
 #include <cmocka.h>
 
-#define ORDER(k, v)                                                                                \
-    {                                                                                              \
-        .key = (k), .value = (v), .range = ORDERS_0                                                \
-    }
-#define REFUND(k, v)                                                                               \
-    {                                                                                              \
-        .key = (k), .value = (v), .range = REFUNDS_0                                               \
-    }
+#define ORDER(k, v)  {.key = (k), .value = (v), .range = ORDERS_0}
+#define REFUND(k, v) {.key = (k), .value = (v), .range = REFUNDS_0}
 
 static const char *fill_table(const char *own, const char *table, const struct sql_input *inputs,
                               size_t count)

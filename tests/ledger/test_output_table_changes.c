@@ -15,10 +15,7 @@
 #include <cmocka.h>
 
 /* Each record is a millisecond younger than the one before it in the list. */
-#define IN(r, k, v)                                                                                \
-    {                                                                                              \
-        .key = (k), .value = (v), .range = (r)                                                     \
-    }
+#define IN(r, k, v) {.key = (k), .value = (v), .range = (r)}
 
 static void assert_fills(const char *own, const struct sql_input *inputs, size_t count,
                          const char *answer)

@@ -114,12 +114,12 @@ static void a_repeated_change_of_a_key_is_refused(void **state)
 
 /* ---- stand-ins ---- */
 
-#define TEN                   "1,2,3,4,5,6,7,8,9,10"
-#define SIXTY                 TEN "," TEN "," TEN "," TEN "," TEN "," TEN
-#define HALF                  SIXTY "," SIXTY "," SIXTY "," SIXTY "," SIXTY
-#define LONG_LIST             "[" HALF "," HALF "]"
-#define ERASES                .query = "SELECT length(v) FROM t", .rows = "1261", .refused = "would erase"
-#define V_LIST(item)          "'fields':[{'field':'v','type':'array','items':" item "}]"
+#define TEN          "1,2,3,4,5,6,7,8,9,10"
+#define SIXTY        TEN "," TEN "," TEN "," TEN "," TEN "," TEN
+#define HALF         SIXTY "," SIXTY "," SIXTY "," SIXTY "," SIXTY
+#define LONG_LIST    "[" HALF "," HALF "]"
+#define ERASES       .query = "SELECT length(v) FROM t", .rows = "1261", .refused = "would erase"
+#define V_LIST(item) "'fields':[{'field':'v','type':'array','items':" item "}]"
 #define LIST_IN(image, item)  "{'type':'struct','field':'" image "'," V_LIST(item) "}"
 #define LIST_OF(item)         LIST_IN("after", item)
 #define WITH_LIST(op, old, v) "1 " TYPED(LIST_OF("{'type':'float'}"), AT(1, op, old, "{'v':" v "}"))

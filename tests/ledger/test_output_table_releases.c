@@ -85,7 +85,7 @@ static void a_table_of_0_3_keeps_the_form_of_its_values(void **state)
 
 #define MARKED                                                                                     \
     "(id INTEGER PRIMARY KEY, kafka_deleted INTEGER)", .before = "INSERT INTO t VALUES (1, 0)",    \
-                                                       .records = {"1 -", "2 {'kafka_deleted':7}"}
+        .records = {"1 -", "2 {'kafka_deleted':7}"}
 
 static void kafka_deleted_is_a_plain_column_until_0_4_has_used_the_table(void **state)
 {

@@ -3,7 +3,6 @@
 #ifndef SUPPORT_TABLE_H
 #define SUPPORT_TABLE_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 

@@ -7,7 +7,6 @@
 
 #include <librdkafka/rdkafka.h>
 #include <librdkafka/rdkafka_mock.h>
-#include <stdbool.h>
 
 enum {
     DEMO_PARTITIONS = 3,

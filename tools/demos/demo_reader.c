@@ -4,7 +4,6 @@
 
 #include <inttypes.h>
 #include <librdkafka/rdkafka.h>
-#include <stdbool.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>

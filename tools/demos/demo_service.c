@@ -62,8 +62,9 @@ void demo_service_init(struct demo_service *service)
     make_folder(service);
 }
 
-static void __attribute__((format(printf, 3, 4)))
-write_file(const struct demo_service *service, const char *ending, const char *format, ...)
+static void __attribute__((format(printf, 3, 4))) write_file(const struct demo_service *service,
+                                                             const char *ending, const char *format,
+                                                             ...)
 {
     char path[FILE_BYTES_MAX];
     FILE *file;
@@ -106,7 +107,7 @@ void demo_service_set_job(struct demo_service *service, const struct demo_topics
 }
 
 /* In the child. The parent has threads, so only system calls are safe before exec. */
-static _Noreturn void become_service(const char *folder, char *const *argv, int log)
+[[noreturn]] static void become_service(const char *folder, char *const *argv, int log)
 {
     prctl(PR_SET_PDEATHSIG, SIGKILL);
     dup2(log, STDOUT_FILENO);

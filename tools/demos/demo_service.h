@@ -6,7 +6,6 @@
 #include "demos/demo_reader.h"
 
 #include <sqlite3.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 
@@ -37,8 +36,7 @@ int demo_service_end(struct demo_service *service, int signal_number);
 void demo_service_check(struct demo_service *service);
 
 /* Ends this process with the message and the log's path. */
-void demo_service_failed(const struct demo_service *service, const char *what)
-    __attribute__((noreturn));
+[[noreturn]] void demo_service_failed(const struct demo_service *service, const char *what);
 
 /* Asks the ledger. *numbers: the first row's `count` columns. false when there is no row, or no
  * ledger yet. */

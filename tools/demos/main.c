@@ -13,7 +13,6 @@
 #include <inttypes.h>
 #include <signal.h>
 #include <stdarg.h>
-#include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/wait.h>
@@ -51,8 +50,8 @@ static int64_t elapsed_ms(const struct demo *demo)
 }
 
 /* Prints a line with the seconds since the start. */
-static void __attribute__((format(printf, 2, 3)))
-tell(const struct demo *demo, const char *format, ...)
+static void __attribute__((format(printf, 2, 3))) tell(const struct demo *demo, const char *format,
+                                                       ...)
 {
     va_list args;
 

@@ -63,7 +63,7 @@ static char *escape(const char *text)
     return escaped;
 }
 
-static _Noreturn void fail(const char *what, int cause)
+[[noreturn]] static void fail(const char *what, int cause)
 {
     struct err err;
 
@@ -88,8 +88,8 @@ static int run(char **argv)
 
 /* Ctrl-C only ends systemd-run, so the service is stopped then. (With --pty it would get the
  * Ctrl-C, but also the next lines that somebody has pasted.) */
-static _Noreturn void run_as(const char *job, int argc, char **argv,
-                             const struct command_line *line)
+[[noreturn]] static void run_as(const char *job, int argc, char **argv,
+                                const struct command_line *line)
 {
     char program[PATH_MAX] = "";
     char *unit = mem_print("oncesink-recover-%ld.service", (long)getpid());

@@ -9,7 +9,6 @@
 #include "job/failover/ledger_topic.h"
 #include "protocol/batch.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>

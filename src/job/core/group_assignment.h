@@ -2,7 +2,6 @@
 #ifndef GROUP_ASSIGNMENT_H
 #define GROUP_ASSIGNMENT_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -103,7 +103,7 @@ struct firsts_reading {
     struct first_found {
         bool is_there;
         bool has_rival; /* another incarnation's record stands there, or before it */
-    } * found;          /* beside them */
+    } *found;           /* beside them */
 };
 
 /* A record without our header passes, and late_writes_check_headers stops the job. */

@@ -9,7 +9,6 @@
 #ifndef SEND_WINDOW_H
 #define SEND_WINDOW_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct send_window_options {

@@ -11,9 +11,9 @@ struct source_partition;
 struct source_reading {
     struct range range; /* [from, until) is to be read; when that is empty, it is done at once */
 
-    int64_t next;  /* first offset that wasn't taken */
-    int32_t epoch; /* leader epoch of the record before `next`; −1 = unknown */
-    bool done;     /* everything was taken */
+    int64_t next;                       /* first offset that wasn't taken */
+    int32_t epoch;                      /* leader epoch of the record before `next`; −1 = unknown */
+    bool done;                          /* everything was taken */
     struct source_partition *partition; /* source.c */
 
     /* The wait for its leader. */

@@ -2,7 +2,6 @@
 #ifndef TICK_H
 #define TICK_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum { TICK_MISSED_MAX = 10 };

@@ -5,6 +5,7 @@
 
 #include <assert.h>
 #include <math.h>
+#include <stdckdint.h>
 
 bool rate_estimate_is_allowed(const struct rate_estimate_settings *settings)
 {
@@ -49,7 +50,7 @@ bool rate_estimate_add(struct rate_estimate *estimate,
     if (batch->time_ms <= estimate->time_ms || batch->records <= 0 || batch->processing_ms <= 0) {
         return false;
     }
-    if (__builtin_sub_overflow(batch->time_ms, estimate->time_ms, &passed_ms)) {
+    if (ckd_sub(&passed_ms, batch->time_ms, estimate->time_ms)) {
         passed_ms = INT64_MAX; /* only from −1, whose rate isn't used */
     }
     passed_s = (double)passed_ms / 1000.0;

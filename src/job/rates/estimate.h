@@ -3,7 +3,6 @@
 #ifndef ESTIMATE_H
 #define ESTIMATE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct rate_estimate_settings {

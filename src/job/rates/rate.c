@@ -15,6 +15,7 @@
 #include "job/rates/rate.h"
 
 #include <assert.h>
+#include <stdckdint.h>
 
 enum { SLOWEST_WAIT_MS = 1000 };
 
@@ -33,7 +34,7 @@ static int64_t add_saturated(int64_t a, int64_t b)
 {
     int64_t sum;
 
-    return __builtin_add_overflow(a, b, &sum) ? INT64_MAX : sum;
+    return ckd_add(&sum, a, b) ? INT64_MAX : sum;
 }
 
 static int64_t share_lag(const struct rate_share *share)

@@ -21,8 +21,8 @@ enum {
 };
 
 static const char *const PART_NAMES[] = {[KEY] = "key", [VALUE] = "value"};
-static const char *const ID_HEADERS[] = {
-    [KEY] = FRAMING_KEY_HEADER, [VALUE] = FRAMING_VALUE_HEADER};
+static const char *const ID_HEADERS[] = {[KEY] = FRAMING_KEY_HEADER,
+                                         [VALUE] = FRAMING_VALUE_HEADER};
 
 /* What a subject's records are written with. */
 struct subject {

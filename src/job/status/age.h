@@ -9,7 +9,6 @@
 #ifndef AGE_H
 #define AGE_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum {

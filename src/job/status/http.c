@@ -35,12 +35,12 @@ enum {
 
 /* What we call of libmicrohttpd. */
 struct http_library {
-    __typeof__(&MHD_start_daemon) start_daemon;
-    __typeof__(&MHD_stop_daemon) stop_daemon;
-    __typeof__(&MHD_create_response_from_buffer) create_response_from_buffer;
-    __typeof__(&MHD_add_response_header) add_response_header;
-    __typeof__(&MHD_queue_response) queue_response;
-    __typeof__(&MHD_destroy_response) destroy_response;
+    typeof(&MHD_start_daemon) start_daemon;
+    typeof(&MHD_stop_daemon) stop_daemon;
+    typeof(&MHD_create_response_from_buffer) create_response_from_buffer;
+    typeof(&MHD_add_response_header) add_response_header;
+    typeof(&MHD_queue_response) queue_response;
+    typeof(&MHD_destroy_response) destroy_response;
 };
 
 /* Loaded only when http.listen is set: it brings GnuTLS and seven other libraries into the process,

@@ -13,7 +13,6 @@
 #ifndef SD_NOTIFY_H
 #define SD_NOTIFY_H
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/socket.h>
 #include <sys/un.h>

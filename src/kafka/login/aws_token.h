@@ -4,7 +4,6 @@
 #ifndef AWS_TOKEN_H
 #define AWS_TOKEN_H
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Texts on the heap. */

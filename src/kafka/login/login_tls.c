@@ -17,8 +17,8 @@ static pthread_mutex_t fresh_lock = PTHREAD_MUTEX_INITIALIZER; /* guards the dat
 static int fresh_index = -1;                                   /* of that data */
 
 /* libpq makes contexts, too. */
-static _Thread_local bool is_expected;
-static _Thread_local SSL_CTX *made;
+static thread_local bool is_expected;
+static thread_local SSL_CTX *made;
 
 static void tls_copy(SSL *connection, SSL_CTX *fresh)
 {

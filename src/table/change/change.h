@@ -69,7 +69,7 @@ struct change {
     /* These come last, and aren't cleared for each record. */
     struct change_source source;
     struct yyjson_doc *docs[CHANGE_DOCS_MAX];
-    _Alignas(max_align_t) char room[CHANGE_ROOM_BYTES]; /* for the documents of a small record */
+    alignas(max_align_t) char room[CHANGE_ROOM_BYTES]; /* for the documents of a small record */
 };
 
 /* A cache of Connect's schemas. Each record of a topic repeats the same few kilobytes of schema, so

@@ -2,6 +2,7 @@
 #include "table/change/change.h"
 
 #include <assert.h>
+#include <stdckdint.h>
 #include <yyjson.h>
 
 #define FLAT_PREFIX "__source_"
@@ -99,8 +100,7 @@ static int64_t digits_take(const char **at)
     int64_t number = 0;
 
     for (; *next >= '0' && *next <= '9'; next++) {
-        if (__builtin_mul_overflow(number, 10, &number) ||
-            __builtin_add_overflow(number, *next - '0', &number)) {
+        if (ckd_mul(&number, number, 10) || ckd_add(&number, number, *next - '0')) {
             number = INT64_MAX;
         }
     }

@@ -6,7 +6,6 @@
 
 #include "formats/field_type.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct column;

@@ -14,7 +14,6 @@
 #ifndef WARNING_H
 #define WARNING_H
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <inttypes.h>
 #include <math.h>
+#include <stdckdint.h>
 #include <stdio.h>
 #include <yyjson.h>
 
@@ -204,8 +205,7 @@ static enum logical_form put_time_number(const struct field_type *type, const ch
 
     snprintf(whole, sizeof(whole), "%s%s", type->kind == FIELD_TIME ? "1970-01-01T" : "", text);
     if (!json_read_time(whole, strlen(whole), &seconds, &nanos) ||
-        __builtin_mul_overflow(seconds, second, &ticks) ||
-        __builtin_add_overflow(ticks, nanos / (SECOND_NS / second), &ticks)) {
+        ckd_mul(&ticks, seconds, second) || ckd_add(&ticks, ticks, nanos / (SECOND_NS / second))) {
         return LOGICAL_SAME;
     }
     json_put_int(out, type->kind == FIELD_DATE ? seconds / DAY_S : ticks);

@@ -31,7 +31,7 @@ def test_it_refuses(fault):
 
 
 def test_a_report_fails_a_test_that_expects_an_error(tmp_path):
-    subprocess.run(["clang", "-fsanitize=address,undefined", "-xc", "-"], input=PROGRAM, text=True, cwd=tmp_path, check=True)
+    subprocess.run(["clang-22", "-fsanitize=address,undefined", "-xc", "-"], input=PROGRAM, text=True, cwd=tmp_path, check=True)
     (tmp_path / "test_faults.py").write_text(TESTS)
     ran = subprocess.run([sys.executable, "-m", "pytest", "-p", "sanitizers"], cwd=tmp_path, capture_output=True, text=True,
                          env={**os.environ, "PYTHONPATH": pathlib.Path(sanitizers.__file__).parent})

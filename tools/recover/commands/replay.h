@@ -18,7 +18,7 @@ struct replay_copied {
 
 /* Records of one input partition that one lost output partition misses. */
 struct replay_gap {
-    int64_t last; /* the highest input offset that the output still has, or has again; −1 = none */
+    int64_t last;  /* the highest input offset that the output still has, or has again; −1 = none */
     int64_t first; /* the lowest of those; INT64_MAX = none */
     /* the lowest that the batch in doubt has written there since the loss; −1 = none */
     int64_t later;

@@ -391,7 +391,7 @@ struct id_sums {
     struct id_sum {
         uint64_t id; /* 0 = unused */
         uint64_t sum;
-    } * items;
+    } *items;
     size_t room, count;
 };
 

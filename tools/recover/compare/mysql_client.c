@@ -137,7 +137,7 @@ int ma_pvio_register_callback(my_bool adds, void (*callback)(int is_write, MYSQL
 
 /* What we call of libmariadb. */
 static struct {
-#define MEMBER(name) __typeof__(&(name)) name; /* NOLINT(bugprone-macro-parentheses) */
+#define MEMBER(name) typeof(&(name)) name; /* NOLINT(bugprone-macro-parentheses) */
     LIBMARIADB_FUNCTIONS(MEMBER)
     bool is_loaded;
 } lib;
