@@ -24,7 +24,8 @@ def assert_linked_hardened(folder):
 def assert_compiled_hardened(build):
     """One hardened file is enough for a mark. But gcc notes the options of each file for the debugger."""
     notes = readelf("--debug-dump=info", "--dwarf-depth=1", build / "oncesinkd")
-    files = re.findall(r"DW_AT_producer.*(GNU .*)\n(?:.*DW_AT_language.*\n)+.*DW_AT_name.*: (.*)", notes)
+    # Debian's readelf doesn't know the attributes for the language's version.
+    files = re.findall(r"DW_AT_producer.*(GNU .*)\n(?:.*(?:DW_AT_language|Unknown AT).*\n)+.*DW_AT_name.*: (.*)", notes)
     for part in ("src/base/err.c", "rdkafka_broker.c", "yyjson.c"):
         options, = [options for options, name in files if name.endswith(part)]
         lacks = [option for option in OPTIONS if not re.search(option, options)]
