@@ -92,6 +92,10 @@ void row_builder_warn_of_stand_in_key(struct row_builder *builder);
 struct field row_part_field(const struct table_def *def, const struct change_part *part,
                             const struct column *column);
 
+/* For a table without a primary key, Debezium takes a unique index, also one that allows NULL.
+ * Several rows may have such a key, so they are found as if they had none. */
+bool row_builder_key_has_null(const struct row_builder *builder);
+
 /* Sets `finding` and row->key. */
 bool row_builder_choose_key(struct row_builder *builder);
 
@@ -107,6 +111,8 @@ bool row_builder_can_move(const struct row_builder *builder, const struct change
 
 /* True: the table can have no row from which a write could keep a large value. */
 bool row_builder_lacks_old_row(const struct row_builder *builder);
+
+/* ---- row_key_cells.c ---- */
 
 /* Fills the cells of the key's columns, from `key` or else from `value`. False with an empty
  * row->fault: the record is a tombstone, and its key doesn't have all these columns. */
