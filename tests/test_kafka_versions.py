@@ -8,7 +8,7 @@ from other_kafka import BROKERS
 from proxy import Proxy
 from recover import do, finish, kill_in_mid_batch, put_away, recover, run_to_end
 
-UNVERIFIED = "2.8.2", "3.5.1"
+UNVERIFIED = "2.8.2", "3.5.2"
 COUNT = 20_000
 BATCHES = {"batch.max.records": 2000, "batch.interval.ms": 50}
 SETTLING = "settle-before-commit", "settle-after-commit"

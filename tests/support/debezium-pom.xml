@@ -8,7 +8,7 @@
   <version>1</version>
   <packaging>pom</packaging>
   <properties>
-    <kafka>4.3.1</kafka>
+    <kafka>4.3.2</kafka>
     <debezium>3.7.1.Final</debezium>
     <apicurio>2.6.13.Final</apicurio>
     <!-- A plug-in takes these from the worker. -->
@@ -21,6 +21,12 @@
         <excludeGroupIds/>
       </properties>
       <dependencies>
+        <!-- First, so that its slf4j-api wins over Kafka's older one. -->
+        <dependency>
+          <groupId>org.slf4j</groupId>
+          <artifactId>slf4j-simple</artifactId>
+          <version>2.0.20</version>
+        </dependency>
         <dependency>
           <groupId>org.apache.kafka</groupId>
           <artifactId>connect-runtime</artifactId>
@@ -35,11 +41,6 @@
           <groupId>org.apache.kafka</groupId>
           <artifactId>connect-transforms</artifactId>
           <version>${kafka}</version>
-        </dependency>
-        <dependency>
-          <groupId>org.slf4j</groupId>
-          <artifactId>slf4j-simple</artifactId>
-          <version>1.7.36</version>
         </dependency>
       </dependencies>
     </profile>

@@ -26,7 +26,7 @@ import subprocess
 import tempfile
 import time
 
-VERSION = "4.3.1"
+VERSION = "4.3.2"
 STOP_S_MAX = 30
 CLAIMS_MAX = 100
 PORTS = 10_240, 32_768

@@ -50,4 +50,4 @@ class KafkaWithZooKeeper(OtherKafka):
         super().__exit__()
 
 
-BROKERS = {"2.8.2": KafkaWithZooKeeper, "3.5.1": KafkaWithZooKeeper, "3.9.1": OtherKafka, "4.4.0": OtherKafka}
+BROKERS = {"2.8.2": KafkaWithZooKeeper, "3.5.2": KafkaWithZooKeeper, "3.9.2": OtherKafka, "4.4.0": OtherKafka}

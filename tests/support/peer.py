@@ -41,7 +41,7 @@ def compiled(place=SOURCES, jars=None):
     BUILD.mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory(dir=BUILD, prefix=f"{place.name}-new-") as new:
         fresh = pathlib.Path(new) / "classes"
-        subprocess.run(["javac", "-nowarn", "--release", "17", "-cp", jars or classpath(), "-d",
+        subprocess.run(["javac", "-nowarn", "--release", "25", "-cp", jars or classpath(), "-d",
                         str(fresh), *map(str, sources)], check=True)
         try:
             fresh.rename(folder)
