@@ -53,7 +53,7 @@ static void send_request(void)
     double free_bytes;
 
     line.request = line.count < REQUEST_MAX ? line.count : REQUEST_MAX;
-    bytes = (double)line.request * RECORD;
+    bytes = (double)(line.request * RECORD);
     free_bytes = bytes < line.free_bytes ? bytes : line.free_bytes;
     line.free_bytes -= free_bytes;
     line.done_ms = clock_ms + ROUND_TRIP_MS + (int64_t)((bytes - free_bytes) / line.bytes_ms);

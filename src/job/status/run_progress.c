@@ -5,7 +5,7 @@
 
 #include <assert.h>
 
-enum { MINUTE_S = 60, HOUR_S = 3600 };
+constexpr int MINUTE_S = 60, HOUR_S = 3600;
 
 static void add_records(struct buffer *text, int64_t count)
 {

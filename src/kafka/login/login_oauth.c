@@ -24,7 +24,6 @@
 enum {
     TIMEOUT_MS = 30000,
     LIFE_UNKNOWN_S = 300, /* shorter than any provider's */
-    LIFE_S_MAX = 30 * 24 * 3600,
     WORDS_SIZE = 512,    /* of what a provider says */
     TOKEN_KIB_MAX = 512, /* brokers take no larger log-in (sasl.server.max.receive.size) */
     HTTP_OK = 200,
@@ -34,6 +33,8 @@ enum {
     HTTP_TOO_MANY = 429,
     HTTP_SERVER_ERROR = 500,
 };
+
+constexpr int LIFE_S_MAX = 30 * 24 * 3600;
 
 /* ── what a token says ───────────────────────────────────────────────────────────────────────── */
 
