@@ -26,7 +26,7 @@ import statistics
 import subprocess
 import sys
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator
 from typing import NamedTuple
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
@@ -163,7 +163,7 @@ class PostgresBench(Bench):
         super().fill(rows)
 
     @contextlib.contextmanager
-    def active_slot(self) -> Iterator[None]:
+    def active_slot(self) -> Generator[None]:
         self.source.run("SELECT pg_create_logical_replication_slot('bench', 'test_decoding')")
         with subprocess.Popen([postgres_program("pg_recvlogical"), "--start", "--slot=bench", f"--file={os.devnull}",
                                f"--dbname={self.source.address}"], preexec_fn=die_with_parent) as reader:

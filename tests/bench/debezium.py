@@ -35,7 +35,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator
 from typing import NamedTuple
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
@@ -131,7 +131,7 @@ class Figures(NamedTuple):
 
 
 @contextlib.contextmanager
-def product(topics: At, source: Source, target: Database, /, **settings: str) -> Iterator[Sink]:
+def product(topics: At, source: Source, target: Database, /, **settings: str) -> Generator[Sink]:
     def assert_healthy() -> None:
         assert service.running(), service.log_tail()
 
@@ -144,7 +144,7 @@ def product(topics: At, source: Source, target: Database, /, **settings: str) ->
 
 
 @contextlib.contextmanager
-def jdbc_sink(topics: At, source: Source, target: Database) -> Iterator[Sink]:
+def jdbc_sink(topics: At, source: Source, target: Database) -> Generator[Sink]:
     with Connect(topics, ["jdbc"], java=["java", "-Xmx1g", "-XX:+UseParallelGC"]) as connect:
         connect.add(target.name, {**JDBC_SINK, "topics.regex": source.topic_pattern,
                                   "connection.url": f"jdbc:postgresql://127.0.0.1:{target.server.port}/{target.name}"})
@@ -153,7 +153,7 @@ def jdbc_sink(topics: At, source: Source, target: Database) -> Iterator[Sink]:
 
 
 @contextlib.contextmanager
-def subscription(_: At, source: Source, target: Database) -> Iterator[Sink]:
+def subscription(_: At, source: Source, target: Database) -> Generator[Sink]:
     def assert_healthy() -> None:
         assert target.rows("SELECT apply_error_count FROM pg_stat_subscription_stats") == [(0,)]
 

@@ -28,7 +28,7 @@ import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Iterator
+from collections.abc import Generator, Iterator
 from typing import Any, NamedTuple
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "support"))
@@ -79,7 +79,7 @@ class Bench:
         self.topics("feed", topics={topic: list(range(partitions))}, count=count, rate=rate, size=400, style="json", codec="lz4")
 
     @contextlib.contextmanager
-    def job(self, case: Case, source: str, count: int, *options: str) -> Iterator[tuple[list[str], str, pathlib.Path]]:
+    def job(self, case: Case, source: str, count: int, *options: str) -> Generator[tuple[list[str], str, pathlib.Path]]:
         """Its command, its new output, and its folder."""
         self.far.round_trip_s = case.delay_ms / 1000
         output = self.new_topic(case.partitions)

@@ -15,7 +15,7 @@ def library():
     try:
         import matplotlib
     except ImportError:
-        raise SystemExit("plots need matplotlib: tools/setup bench installs it") from None
+        raise SystemExit("plots need matplotlib: run tools/setup bench, then . ~/.cache/oncesink/bench-python/bin/activate") from None
     matplotlib.use("svg")
     matplotlib.rcParams.update({
         "svg.hashsalt": "oncesink",     # the same figures give the same file

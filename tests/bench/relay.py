@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Speed and footprint of the relay, on one real Kafka 4.3.1: what the product costs beside the floor, and its service
+"""Speed and footprint of the relay, on one real Kafka: what the product costs beside the floor, and its service
 figures, as one table.
 
     tests/bench/relay.py [ROW…] [--pairs N] [--json FILE] [--svg FOLDER]    # no ROW: all but `hour`
@@ -197,7 +197,7 @@ def machine():
     with open("/proc/cpuinfo") as info:
         model = next((line.split(":")[1].strip() for line in info if line.startswith("model name")), "?")
     return {"cores": os.cpu_count(), "processor": model, "kernel": os.uname().release, "kafka": VERSION,
-            "when": datetime.datetime.now(datetime.timezone.utc).isoformat(timespec="seconds")}
+            "when": datetime.datetime.now(datetime.UTC).isoformat(timespec="seconds")}
 
 
 def run_row(row, stage):

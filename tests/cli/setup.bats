@@ -98,7 +98,7 @@ user_lacks() {
     stand_in bin/go '[ "$1" = version ] && echo "go version go1.26.4 linux/amd64"'
     run there tools/setup bench
     [ "$status" = 1 ]
-    [ "$output" = "setup: install these programs, put them first in PATH, then try again:
+    [ "$output" = "setup: these programs must be in PATH. On Debian, tools/toolchain installs all but Go:
     gcc 16 or later (found: 12.2.0)
     python3 3.15 or later (found: 3.9.2)
     mvn 3.10 or later (found: none)
@@ -112,7 +112,7 @@ user_lacks() {
         stand_in bin/python3 "case \$1 in
             --version) echo Python $1 ;;
             -c) echo \$0 ;;
-            -m) mkdir -p \$3/bin && cp pip \$3/bin ;;
+            -m) mkdir -p \$3/bin; cp pip \$3/bin ;;
             esac"
     }
     ln -s "$(command -v cmp)" bin/

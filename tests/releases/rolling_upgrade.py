@@ -1,6 +1,6 @@
 """A shared job goes from an earlier release to today's program, one member after the other, while records come.
 
-    ONCESINK_BEFORE=BUILD python3 -m pytest tests/releases/rolling_upgrade.py
+    ONCESINK_BEFORE=BUILD pytest tests/releases/rolling_upgrade.py
 
 BUILD is a folder with that release's oncesinkd. No stage runs this file, since it needs such a build.
 The first member stops gracefully, the second is killed, and the third also loses its ledger. Between two of these, each

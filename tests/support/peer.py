@@ -66,7 +66,7 @@ class Running:
     def result(self, timeout_s=ANSWER_S_MAX):
         try:
             return self._future.result(timeout_s)
-        except concurrent.futures.TimeoutError:
+        except TimeoutError:
             raise PeerError(f"no answer to {self._command} within {timeout_s} s") from None
 
 

@@ -57,11 +57,12 @@ def tree(is_read: Callable[[str], bool]) -> dict[str, str]:
 
 
 def machine() -> str:
-    """The packages whose versions the tree doesn't pin: Debian's, conda-forge's, and what pip's depend on."""
+    """The packages whose versions the tree doesn't pin: Debian's, conda-forge's, what pip's depend on, and the toolchain."""
     conda = [package for cache in (CACHE, pathlib.Path("/var/cache/oncesink")) for stamp in cache.glob("*/series-*")
              for package in stamp.parent.glob("conda-meta/*.json")]
     pip = [package for stamp in CACHE.glob("*/made-of.txt") for package in stamp.parent.glob("lib/*/*/*.dist-info")]
-    return digest(repr([output("dpkg-query", "-W"), sorted(conda + pip), os.uname().release]).encode())
+    toolchain = [sys.version, *(output(program, "--version") for program in ("gcc", "cmake", "java"))]
+    return digest(repr([output("dpkg-query", "-W"), toolchain, sorted(conda + pip), os.uname().release]).encode())
 
 
 class Result:

@@ -75,9 +75,9 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
     seed.drawn = int(results[item.path].path.name, 16) % 10**9
 
 
-@pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
-    report, file = (yield).get_result(), item.path
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    report, file = (yield), item.path
     seconds[file] += report.duration
     if report.failed:
         failed.add(file)
@@ -85,6 +85,7 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
         unfinished[file].remove(name_of(item))
         if not unfinished[file] and file not in failed:
             results[file].keep(seconds[file], str(file.relative_to(TOP)))
+    return report
 
 
 def pytest_runtest_logreport(report: pytest.TestReport) -> None:

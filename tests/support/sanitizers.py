@@ -8,7 +8,6 @@ import pathlib
 import shutil
 import tempfile
 from collections.abc import Generator
-from typing import Any
 
 import pytest
 
@@ -31,13 +30,14 @@ def pytest_configure(config: pytest.Config) -> None:
         os.environ[name] = f"{os.environ.get(name, '')}:log_path='{folder}/report'"
 
 
-@pytest.hookimpl(hookwrapper=True, trylast=True)
-def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
-    report = (yield).get_result()
+@pytest.hookimpl(wrapper=True, trylast=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+    report = yield
     if report.when != "teardown":
-        return
+        return report
     for file in item.config.stash[FOLDER].iterdir():
         text = file.read_text(errors="replace")
         if REPORTS.search(text):    # a kill during the search for leaks leaves other lines
             file.unlink()
             report.outcome, report.longrepr = "failed", report.longreprtext + text
+    return report

@@ -1,5 +1,7 @@
 """A job with a thousand topics, which a pattern finds, copied to another cluster under the same names."""
 
+import itertools
+
 from job import Job
 
 TOPICS, PARTITIONS = 1000, 10
@@ -11,8 +13,7 @@ BROKER = {"memory": "1g", "broker_session_timeout_ms": 60_000, "broker_heartbeat
 
 def in_parts(topics):
     """Lists of as many topics as a broker makes, or the checker remembers, at a time."""
-    topics = [*topics]
-    return [topics[first:first + MADE_TOGETHER] for first in range(0, len(topics), MADE_TOGETHER)]
+    return [list(part) for part in itertools.batched(topics, MADE_TOGETHER)]
 
 
 def add_topics(job, topics):

@@ -84,7 +84,7 @@ final class Ahead {
         for (Record record : batch) {
             Provenance from = Provenance.last(new RecordHeaders(record.headers()));
             if (from != null && batch.isTransactional()) {
-                open.computeIfAbsent(batch.producerId(), ignored -> new ArrayList<>()).add(from);
+                open.computeIfAbsent(batch.producerId(), _ -> new ArrayList<>()).add(from);
             } else if (from != null && record.offset() >= end) {
                 lose(from);
             }

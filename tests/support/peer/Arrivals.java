@@ -70,7 +70,7 @@ final class Arrivals {
     }
 
     private static void note(String name, TopicPartition partition, double now, String ledger) {
-        SEEN.computeIfPresent(name, (ignored, seen) -> {
+        SEEN.computeIfPresent(name, (_, seen) -> {
             seen.computeIfAbsent(partition.topic() + "/" + partition.partition(),
                 place -> Peer.JSON.createArrayNode()).addArray().add(now).add(ledger);
             return seen;
@@ -79,7 +79,7 @@ final class Arrivals {
 
     static ObjectNode tell(Peer.Call call) {
         ObjectNode result = Peer.JSON.createObjectNode();
-        SEEN.computeIfPresent(call.text("name", ""), (ignored, seen) -> {
+        SEEN.computeIfPresent(call.text("name", ""), (_, seen) -> {
             seen.forEach(result::set);
             return new TreeMap<>();
         });

@@ -117,7 +117,7 @@ final class Check {
             }
             Source source = sources.get(new TopicPartition(record.topic(), record.partition()));
             source.add(record, route.target(record.partition(), record.key(),
-                route.counts.get(output).get(0)));
+                route.counts.get(output).getFirst()));
             sum += source.whole(source.size - 1, timestamps);
             expected++;
         });
@@ -246,7 +246,7 @@ final class Check {
             if (route.counts.get(topic).size() > 1) {
                 continue;   // an output that grew: one pair has no single way any more
             }
-            int count = route.counts.get(topic).get(0);
+            int count = route.counts.get(topic).getFirst();
             List<Source> able = sourceList.stream()
                 .filter(source -> route.outputOf.get(source.partition.topic()).equals(topic))
                 .filter(source -> route.byKey
@@ -300,7 +300,7 @@ final class Check {
         Map<Long, int[]> left = new HashMap<>();
         for (int i = 0; i < source.size; i++) {
             if (source.target[i] == sink.partition.partition()) {
-                left.computeIfAbsent(source.whole(i, timestamps), ignored -> new int[1])[0]++;
+                left.computeIfAbsent(source.whole(i, timestamps), _ -> new int[1])[0]++;
             }
         }
         boolean same = true;

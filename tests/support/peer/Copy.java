@@ -39,7 +39,7 @@ final class Copy {
             new TreeMap<>(Comparator.comparing(TopicPartition::toString));
         Reading.range(call.bootstrap(), copy.route.isolation, copy.route.from, copy.route.to,
             record -> all.computeIfAbsent(new TopicPartition(record.topic(), record.partition()),
-                ignored -> new ArrayList<>()).add(record));
+                _ -> new ArrayList<>()).add(record));
         all.values().forEach(list -> list.forEach(copy::add));
         if (call.request().has("faults")) {
             for (JsonNode fault : call.request().get("faults")) {
@@ -60,7 +60,7 @@ final class Copy {
     private void add(ConsumerRecord<byte[], byte[]> record) {
         String topic = route.outputOf.get(record.topic());
         int target =
-            route.target(record.partition(), record.key(), route.counts.get(topic).get(0));
+            route.target(record.partition(), record.key(), route.counts.get(topic).getFirst());
         List<Header> list = new ArrayList<>();
         record.headers().forEach(header -> {
             if (!Provenance.is(header)) {
@@ -113,14 +113,14 @@ final class Copy {
                     old.value(), null);
             case "partition":
                 return replace(i, old,
-                    (old.partition() + 1) % route.counts.get(old.topic()).get(0),
+                    (old.partition() + 1) % route.counts.get(old.topic()).getFirst(),
                     old.timestamp(), old.key(), old.value(), null);
             case "header", "header_order", "header_lost":
                 return own >= (kind.equals("header_order") ? 2 : 1)
                     && bendHeaders(kind, i, old);
             case "provenance_lost": {
                 List<Header> list = new ArrayList<>(List.of(old.headers().toArray()));
-                list.remove(list.size() - 1);
+                list.removeLast();
                 return replace(i, old, old.partition(), old.timestamp(), old.key(), old.value(),
                     list);
             }
@@ -141,7 +141,7 @@ final class Copy {
 
     private boolean bendHeaders(String kind, int i, ProducerRecord<byte[], byte[]> old) {
         List<Header> list = new ArrayList<>(List.of(old.headers().toArray()));
-        Header first = list.get(0);
+        Header first = list.getFirst();
         switch (kind) {
             case "header":
                 if (first.value() == null || first.value().length == 0) {

@@ -42,7 +42,7 @@ final class Route {
             isolation.equals("read_committed"));
         to.putAll(Topics.offsets(request.get("to")));
         for (TopicPartition output : Topics.partitionsOf(Clients.admin(outputsAt), outputs())) {
-            counts.computeIfAbsent(output.topic(), ignored -> new ArrayList<>(List.of(0)))
+            counts.computeIfAbsent(output.topic(), _ -> new ArrayList<>(List.of(0)))
                 .replaceAll(count -> count + 1);
         }
         if (request.has("counts")) {

@@ -43,7 +43,7 @@ final class Tally {
             }
             return Peer.JSON.createObjectNode();
         }
-        Tally tally = OPEN.computeIfAbsent(name, ignored -> new Tally(call.bootstrap(),
+        Tally tally = OPEN.computeIfAbsent(name, _ -> new Tally(call.bootstrap(),
             call.text("isolation", "read_uncommitted"), call.flag("any", false)));
         synchronized (tally) {
             tally.readOn(Clients.admin(call.bootstrap()),
@@ -76,7 +76,7 @@ final class Tally {
         }
         records++;
         TreeMap<String, Long> batch =
-            batches.computeIfAbsent(from.batch(), ignored -> new TreeMap<>());
+            batches.computeIfAbsent(from.batch(), _ -> new TreeMap<>());
         batch.merge(from.topic() + "/" + from.partition(), 1L, Long::sum);
         changed.put(from.batch(), batch);
     }
