@@ -83,7 +83,7 @@ FOREIGN = [
     "ready to receive web requests",  # Prometheus
     "still in queue or transit", "size too large",  # librdkafka
     "reached maximum value", "invalid input syntax",  # PostgreSQL
-    "pass phrase", "Connection refused",  # OpenSSL, libc
+    "pass phrase", "Connection refused", "Permission denied",  # OpenSSL, libc
     "my programs", "oncesink secret repair", "a test's flood",  # the tests
     "things have to be fixed",  # ours, with a value inside a word
 ]
