@@ -53,11 +53,12 @@ def assert_lintian_finds_no_error(package):
 
 
 def assert_nothing_of_the_compiler_is_needed(package, folder):
-    """GCC needn't be Debian's. conda-forge's writes its own folder into each program, unless it is told not to."""
+    """GCC needn't be Debian's. conda-forge's writes its own folder into each program, unless it is told not to.
+    Every Debian has libgcc_s, which its jemalloc needs. Debian 12's is that of GCC 12."""
     subprocess.run(["dpkg-deb", "--extract", package, folder], check=True)
     for program in PROGRAMS:
-        dynamic = readelf("--dynamic", folder / "usr/bin" / program)
-        assert not re.search(r"RPATH|RUNPATH|\[lib(atomic|gomp|stdc\+\+|gcc_s)\.so", dynamic), f"{program}:{dynamic}"
+        dynamic = readelf("--dynamic", "--version-info", folder / "usr/bin" / program)
+        assert not re.search(r"RPATH|RUNPATH|\[lib(atomic|gomp|stdc\+\+)\.so|GCC_1[3-9]", dynamic), f"{program}:{dynamic}"
 
 
 def test_lintian_finds_no_error(package):
