@@ -5,7 +5,8 @@
 
 #include <assert.h>
 
-constexpr int MINUTE_S = 60, HOUR_S = 3600;
+constexpr int MINUTE_S = 60;
+constexpr int HOUR_S = 3600;
 
 static void add_records(struct buffer *text, int64_t count)
 {
