@@ -41,7 +41,7 @@ static bool read_line(char *line, char folder[CONTROL_GROUP_PATH_SIZE])
     }
     *path++ = '\0';
     controllers++;
-    path[strcspn(path, "\n")] = '\0';
+    *strchrnul(path, '\n') = '\0';
     if (*controllers != '\0' && strcmp(controllers, "memory") != 0) {
         return false;
     }

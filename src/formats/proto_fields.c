@@ -7,6 +7,7 @@
 #include "formats/field_build.h"
 #include "formats/proto_types.h"
 
+#include <assert.h>
 #include <string.h>
 
 enum { UINT64_DIGITS = 20, NANOS_DIGITS = 9, SHAPE_FIELDS_MAX = 4 };
@@ -151,6 +152,7 @@ static void proto_describe_field(struct field_build *build, struct field_type *t
     if (field->map) {
         const struct proto_message *entry = field->message;
 
+        assert(entry != NULL);
         item.part = &entry->fields[proto_numbers_find(&entry->by_number, ENTRY_VALUE)];
     }
     if (field_build_open(build, field->map ? FIELD_MAP : FIELD_LIST, field, 1)) {

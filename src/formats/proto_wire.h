@@ -128,7 +128,7 @@ static inline struct proto_bytes proto_contents(const struct proto_value *value)
     /* Nothing may be at NULL. */
     return (struct proto_bytes){
         .at = value->contents,
-        .end = value->bits == 0 ? value->contents : value->contents + value->bits,
+        .end = value->contents == NULL ? NULL : value->contents + value->bits,
     };
 }
 

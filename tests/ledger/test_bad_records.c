@@ -282,7 +282,7 @@ static void the_log_names_ten_of_many(void **state)
               "INSERT INTO output (value) SELECT value ->> 'temp' FROM batch", no_number, 2 * FEW);
     dup2(terminal, STDERR_FILENO);
     close(terminal);
-    rewind(log);
+    assert_int_equal(fseek(log, 0, SEEK_SET), 0);
     while (getline(&line, &size, log) > 0) {
         named += strstr(line, "; set aside: 'orders'[0] offset ") != NULL;
         counted |= strstr(line, " 10 more records of this batch are set aside") != NULL;

@@ -42,7 +42,7 @@ static void unpack(const struct release *release)
              "if [ -f %s.db-wal.gz ]; then gzip -dc %s.db-wal.gz >'%s-wal'; fi",
              (int)(strrchr(__FILE__, '/') - __FILE__), __FILE__, place.path, release->ledger,
              place.path, release->ledger, release->ledger, place.path);
-    assert_int_equal(system(command), 0); /* NOLINT(cert-env33-c): all of it is ours */
+    assert_int_equal(system(command), 0); /* NOLINT(*-env33-c,*-command-processor) */
 }
 
 static void fail_of(void *arg, const char *check, const char *finding, const char *json)

@@ -197,14 +197,14 @@ static void a_kill_during_the_upgrade_leaves_each_table_its_form(void **state)
         place_make(&place);
         leave_ledger(CASES[i].schema, CASES[i].sql);
         snprintf(command, sizeof(command), "cd %s && cp job.db old.db", place.directory);
-        assert_int_equal(system(command), 0); /* NOLINT(cert-env33-c): all of it is ours */
+        assert_int_equal(system(command), 0); /* NOLINT(*-env33-c,*-command-processor) */
         snprintf(command, sizeof(command), "cd %s && rm job.db* && cp old.db job.db",
                  place.directory);
         for (unsigned nth = 1; is_hit; nth++) {
             struct ledger *ledger = NULL;
             struct err err = {0};
 
-            assert_int_equal(system(command), 0); /* NOLINT(cert-env33-c): all of it is ours */
+            assert_int_equal(system(command), 0); /* NOLINT(*-env33-c,*-command-processor) */
             fault_vfs_arm(&(struct fault_plan){.calls = FAULT_WRITE | FAULT_SYNC | FAULT_TRUNCATE,
                                                .kind = FAULT_TORN,
                                                .nth = nth,

@@ -11,6 +11,7 @@
 #include "base/pattern.h"
 #include "base/strbuf.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <string.h>
 
@@ -168,6 +169,7 @@ bool java_regex_read_reference(const struct java_regex *regex, const char **at, 
     if (group >= count) {
         return false;
     }
+    assert(group < JAVA_GROUPS_MAX);
     *at = next;
     *number_out = regex->numbers[group];
     return true;

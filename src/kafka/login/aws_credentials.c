@@ -216,6 +216,7 @@ static bool refuse(const struct search *search, const char *profile, const char 
 {
     const struct aws_files *files = &search->files;
 
+    /* NOLINTNEXTLINE(clang-analyzer-security.cert.env.InvalidPtr): glibc's texts are constant */
     return err_set(err, ERR_SETTINGS, 0,
                    "there are no AWS credentials. %sThe profile '%s': %s: %s; %s: %s%s%s",
                    last != NULL ? "Not set are AWS_ACCESS_KEY_ID, AWS_WEB_IDENTITY_TOKEN_FILE and "

@@ -307,13 +307,13 @@ static void appending_check_value(struct appending *appending)
                                   "the row's field hides the event's op. Give it another column "
                                   "with output.table.rename");
         }
-    } else if (!yyjson_is_obj(change->row.json) ||
-               memchr(value.at, '\0', (size_t)value.size) != NULL) { /* the parser ends there */
-        appending->needs_raw = true;
-    } else if (has_envelope && (!appending->may_exclude || change->row.type == NULL)) {
-        appending->needs_raw = true; /* an envelope */
-    } else if (!appending->has_value && !appending->may_exclude) {
-        appending->needs_raw = true; /* its row looks like a tombstone's */
+    } else {
+        /* The parser ends at a zero byte. A row without values looks like a tombstone's. */
+        appending->needs_raw |=
+            !yyjson_is_obj(change->row.json) ||
+            memchr(value.at, '\0', (size_t)value.size) != NULL ||
+            (has_envelope && (!appending->may_exclude || change->row.type == NULL)) ||
+            (!appending->has_value && !appending->may_exclude);
     }
 }
 

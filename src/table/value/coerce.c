@@ -110,8 +110,8 @@ static bool time_begins_with_day_or_month(struct bytes text)
 {
     const int64_t size = text.size > 1 && isdigit((unsigned char)text.at[1]) ? 2 : 1;
 
-    return text.size > size + 1 && isdigit((unsigned char)text.at[0]) &&
-           memchr("./- ", text.at[size], 4) != NULL && isdigit((unsigned char)text.at[size + 1]);
+    return text.size > size + 1 && isdigit((unsigned char)text.at[0]) && text.at[size] != '\0' &&
+           strchr("./- ", text.at[size]) != NULL && isdigit((unsigned char)text.at[size + 1]);
 }
 
 /* The first word that follows the clock, or `after` if that isn't empty. Empty = there is none. */
