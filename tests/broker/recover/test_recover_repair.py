@@ -42,12 +42,12 @@ def test_names_stay_names_and_values_stay_values(drift):
 
 
 def test_it_brings_nothing_that_the_connector_keeps_back(drift):
-    drift.create("t", f"{PLAIN}, iban text, pin text, mail text", "(1, 'a', 'DE1', '11', 'a@'), (2, 'b', 'DE2', '22', 'b@')",
-                 masked=["iban"], excluded=["pin"])
-    drift.source.run("CREATE TABLE other (v text); ALTER TABLE t ADD extra text DEFAULT 'e'")
+    drift.create("t", f"{PLAIN}, iban text, pin text, mail text, extra text",
+                 "(1, 'a', 'DE1', '11', 'a@', 'e'), (2, 'b', 'DE2', '22', 'b@', 'e')", masked=["iban"], excluded=["pin"])
+    drift.source.run("CREATE TABLE other (v text)")
     drift.set(source__exclude__columns="public.other.v, Public.T.mail")
     drift.run_job()
-    drift.copy.run("DELETE FROM t WHERE id = 2; UPDATE t SET v = 'x', mail = 'hashed'")
+    drift.copy.run("DELETE FROM t WHERE id = 2; UPDATE t SET v = 'x', mail = 'hashed'; ALTER TABLE t DROP extra")
     assert "would lack pin (in no event)" in drift.ask("repair", "--yes", code=77)["t"]["error"]
     drift.set(source__exclude__columns="public.t.pin, public.t.mail")
     found = drift.ask("repair", "--yes", code=0)["t"]

@@ -280,8 +280,8 @@ def test_the_rehearsal_finds_what_the_translation_was_not_told(capture, postgres
     with contextlib.closing(Takeover(capture, postgres, tmp_path, name, sink, has_twin=False)) as takeover:
         takeover.await_group(f"connect-{name}")
         takeover.translate(BELIEVED)
-        found, = re.findall(r"^ +! (.*)", takeover.rehearse(77), re.M)
-        assert finding in found
+        found = re.findall(r"^ +! (.*)", takeover.rehearse(77), re.M)     # the rules' own trial tells of a bad record, too
+        assert found and all(finding in each for each in found)
 
 
 def test_the_rehearsal_tells_the_right_table_from_one_with_the_same_columns(capture, postgres, tmp_path, name):

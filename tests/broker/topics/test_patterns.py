@@ -181,13 +181,14 @@ def test_without_ledger_and_group_the_database_tells_which_of_such_topics_were_r
                                 **{"output.table": "t", "output.database": database.address, **settings})
     pattern = case.service.settings["input.topics"]
     case.service.settings["input.topics"] += f",{case.name}-old_out"
-    case.until_end(77)      # new_out waits for a decision
+    case.service.settings["input.topics.exclude"] = f"{case.name}-new_out"      # else the job waits for a decision
+    case.until_end()
     lose_ledger(case.service)
     case.service.settings |= {"input.topics": pattern, "group.id": f"{case.name}-empty"}
     if not settings:
         assert recover("rebuild", case.service.file, "--yes").code == 0
     case.feed((None, "later"), topic="old_out")
-    case.until_end(77)
+    case.until_end()
     assert sorted(database.rows("TABLE t")) == [("later",), ("new",), ("old",), ("old_out",)]
 
 
