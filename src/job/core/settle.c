@@ -246,7 +246,9 @@ static void apply(struct job *job, const struct settlement *settlement)
     if (!job->active.plan.is_staged) {
         topics_settled(&job->topics, &job->active.plan, settlement->inputs);
     }
-    topic_pause_settled(&job->topics, &job->active.plan);
+    if (job->topics.paused_count > 0) {
+        topic_pause_settled(&job->topics, &job->active.plan);
+    }
     topics_outputs_stored(&job->topics);
     job->planner.estimate = settlement->estimate;
     job->mark.owed |= job->topics.keeper->marks_later;
