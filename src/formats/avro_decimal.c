@@ -78,7 +78,7 @@ void avro_put_decimal(struct buffer *json, const uint8_t *bytes, size_t size, ui
         uint32_t parts[PARTS];
         size_t count = load_parts(bytes, size, negative, parts);
 
-        while (count > 0) {
+        do {
             uint64_t rest = 0;
             char *group = at - GROUP;
 
@@ -93,7 +93,7 @@ void avro_put_decimal(struct buffer *json, const uint8_t *bytes, size_t size, ui
             while (count > 0 && parts[count - 1] == 0) {
                 count--;
             }
-        }
+        } while (count > 0);
         while (at < end - 1 && *at == '0') {
             at++;
         }

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/pattern.h"
 
+#include <assert.h>
 #include <ctype.h>
 #include <locale.h>
 #include <regex.h>
@@ -71,6 +72,7 @@ static const regex_t *pattern_regex(struct json_schema *schema, yyjson_val *text
         pattern = pattern->next;
     }
     if (pattern == NULL) {
+        assert(yyjson_is_str(text));
         char *posix = pattern_for_posix(yyjson_get_str(text));
         const char *odd;
 

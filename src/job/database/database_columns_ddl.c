@@ -33,20 +33,20 @@ bool database_columns_find_types(struct postgres *postgres, struct ddl *ddl, str
     return true;
 }
 
+#define NO_TABLE                                                                                   \
+    "the database has no table %s: create it, set output.create.tables = true, or fix its name"
+
 bool database_columns_refuse(const struct targets *targets, const struct target *target,
                              struct err *err)
 {
     char *statement = ddl_has_columns(&target->ddl) ? target_statement(targets, target) : NULL;
 
-    err_set(err, ERR_SETTINGS, 0,
-            "the database has no table %s: create it, set output.create.tables = true, or fix its "
-            "name%s%s",
-            target->name,
+    err_set(err, ERR_SETTINGS, 0, NO_TABLE "%s%s", target->name,
             statement == NULL ? "" : ". The records ask for: ", statement == NULL ? "" : statement);
     /* A statement that is cut off is of no use: log it whole instead. */
     if (statement != NULL && strlen(err->text) + 1 >= sizeof(err->text)) {
         log_error("the records of the missing table ask for: %s", statement);
-        *strstr(err->text, ". The records") = '\0';
+        err_set(err, ERR_SETTINGS, 0, NO_TABLE, target->name);
     }
     free(statement);
     return false;

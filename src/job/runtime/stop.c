@@ -108,8 +108,8 @@ bool stop_init(struct stop *stop, bool graceful, int64_t timeout_ms, struct err 
 
     *stop = (struct stop){
         .fd = -1, .graceful = graceful, .timeout_ms = timeout_ms, .had_terminal = has_terminal()};
-    if (pipe2(ends, O_NONBLOCK | O_CLOEXEC) != 0 ||
-        timer_create(CLOCK_MONOTONIC, &last, &handler.timer) != 0) {
+    if (timer_create(CLOCK_MONOTONIC, &last, &handler.timer) != 0 ||
+        pipe2(ends, O_NONBLOCK | O_CLOEXEC) != 0) {
         return err_set(err, ERR_FAILED, errno, "cannot prepare for signals: %s", strerror(errno));
     }
     stop->fd = ends[0];

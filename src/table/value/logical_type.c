@@ -135,7 +135,7 @@ static void put_hstore_text(yyjson_val *json, struct buffer *out)
     const char *text = json_text != NULL ? json_text : yyjson_get_str(json);
 
     PUT(out, "\"");
-    for (size_t i = 0; i < size; i++) {
+    for (size_t i = 0; text != NULL && i < size; i++) {
         buffer_put(out, "\\", text[i] == '"' || text[i] == '\\' ? 1 : 0);
         buffer_put(out, &text[i], 1);
     }
