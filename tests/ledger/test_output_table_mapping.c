@@ -147,6 +147,27 @@ static void plain_fields_named_before_and_after_go_with_an_exclusion(void **stat
          .records = {"- {'before':'61','after':'0d','u':{'e':1}}"}, .rows = "'61'|'0d'|'{}'");
 }
 
+static void a_renamed_field_lets_no_event_s_row_into_the_column_of_its_name(void **state)
+{
+#define BESIDE_OWN                                                                                 \
+    SET(exclude, "c"), SET(rename, "after:own"), .records = {"- " INSERT("{'after':1,'c':2}")},    \
+        .rows = "", .refused = "gets all fields"
+    (void)state;
+    PLAY("(own, after)", BESIDE_OWN);
+    PLAY("(own, after, kafka_key, kafka_raw)", BESIDE_OWN, .settings.rules = TABLE_RULES_APPEND,
+         .settings.key = TABLE_KEY_NONE);
+#undef BESIDE_OWN
+}
+
+static void a_delete_goes_on_beside_a_source_s_own_column_after(void **state)
+{
+    (void)state;
+    PLAY("(id INT PRIMARY KEY, after)", SET(exclude, "c"),
+         .records = {"{'id':1} " INSERT("{'id':1,'after':'x'}"),
+                     "{'id':2} " INSERT("{'id':2,'after':'y'}"), "{'id':1} " DELETE("{'id':1}")},
+         .rows = "2|'y'");
+}
+
 static void an_entry_in_another_tool_s_spelling_stops_and_names_the_right_one(void **state)
 {
 #define MISSES(entry, record, right)                                                               \
@@ -333,7 +354,7 @@ static void fields_that_differ_in_case_get_a_rename_that_works(void **state)
          .rows = "1|2; 3|NULL");
 }
 
-static void a_dropped_field_or_a_changed_value_warns(void **state)
+static void no_field_is_dropped_and_no_value_is_changed(void **state)
 {
     (void)state;
     PLAY("(id INT PRIMARY KEY)", .records = {"1 {'__deleted':true}"}, .rows = "",
@@ -358,6 +379,8 @@ int main(void)
         cmocka_unit_test(a_path_excludes_a_nested_field),
         cmocka_unit_test(an_entry_with_a_table_s_name_is_also_a_path),
         cmocka_unit_test(plain_fields_named_before_and_after_go_with_an_exclusion),
+        cmocka_unit_test(a_renamed_field_lets_no_event_s_row_into_the_column_of_its_name),
+        cmocka_unit_test(a_delete_goes_on_beside_a_source_s_own_column_after),
         cmocka_unit_test(an_entry_in_another_tool_s_spelling_stops_and_names_the_right_one),
         cmocka_unit_test(a_renamed_parent_of_an_excluded_field_stops),
         cmocka_unit_test(a_renamed_excluded_field_stops_though_its_name_is_used_again),
@@ -371,7 +394,7 @@ int main(void)
         cmocka_unit_test(a_key_merges_rows_or_replaces_a_field_only_if_that_is_asked_for),
         cmocka_unit_test(a_created_table_keeps_the_records_keys),
         cmocka_unit_test(a_table_that_include_leaves_with_its_key_is_refused),
-        cmocka_unit_test(a_dropped_field_or_a_changed_value_warns),
+        cmocka_unit_test(no_field_is_dropped_and_no_value_is_changed),
         cmocka_unit_test(fields_that_differ_in_case_get_a_rename_that_works),
     };
 

@@ -399,19 +399,23 @@ bool exclusion_check(struct field_map *map, const struct change *change,
 const char *exclusion_find_image(const struct table_def *def, const struct change *change)
 {
     static const char *const NAMES[] = {"before", "after"};
-    const enum table_key_setting key = def->map->config->table.key;
-    const bool is_copy = key == TABLE_KEY_KEY || key == TABLE_KEY_VALUE; /* takes no envelope */
 
     for (size_t i = 0; i < COUNT(NAMES); i++) {
         const struct column *column = table_def_column(def, NAMES[i], strlen(NAMES[i]), 0);
-        yyjson_val *own = yyjson_obj_get(change->row.json, NAMES[i]);
 
         if (column != NULL && !field_map_spares(def, (size_t)(column - def->columns)) &&
-            (own != NULL ? value_may_have_fields(own) : change->event != NULL && !is_copy)) {
+            value_may_have_fields(yyjson_obj_get(change->row.json, NAMES[i]))) {
             return NAMES[i];
         }
     }
     return NULL;
+}
+
+bool exclusion_check_member(const struct table_def *def, const char *name, struct row *row)
+{
+    return def->map == NULL || !def->map->may_exclude ||
+           (strcmp(name, "before") != 0 && strcmp(name, "after") != 0) ||
+           row_refuse_table(row, EXCLUSION_WHOLE_ROWS, name, def->name);
 }
 
 /* ---- records that are set aside ---- */

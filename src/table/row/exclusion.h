@@ -32,9 +32,18 @@ bool exclusion_cut(struct field_map *map, struct change *change, struct records 
 bool exclusion_check(struct field_map *map, const struct change *change,
                      const struct source_table *source, struct row *row);
 
-/* The name of a column `before` or `after` that would get a whole row of this change, and so its
- * excluded fields; NULL = there is none. */
+/* A format, for the names of a column and of its table. */
+#define EXCLUSION_WHOLE_ROWS                                                                       \
+    "output.table.exclude and include can't go with the column %s of the table %s, which gets "    \
+    "all fields: drop or rename that column"
+
+/* The name of a column `before` or `after` whose field may be another tool's image of a row, with
+ * its excluded fields; NULL = there is none. */
 const char *exclusion_find_image(const struct table_def *def, const struct change *change);
+
+/* The column `name` is about to get that member of a change event. False: the member is a whole
+ * row, and row->fault says so. */
+bool exclusion_check_member(const struct table_def *def, const char *name, struct row *row);
 
 /* For kafka_raw: the value as exclusion_withhold leaves it, in `room`; null = it is unreadable. */
 struct bytes exclusion_write_value(struct field_map *map, struct change *change,

@@ -238,15 +238,6 @@ static const char *field_map_lost_field(const struct field_map *map)
     return lost;
 }
 
-static bool field_map_refuse_column(const struct field_map *map, const char *name,
-                                    enum err_kind kind, struct err *err)
-{
-    return err_set(err, kind, 0,
-                   "output.table.exclude and include can't go with the column %s of the table %s, "
-                   "which gets all fields: drop or rename that column",
-                   name, map->def->name);
-}
-
 bool field_map_check_table(const struct field_map *map, struct err *err)
 {
     const struct table_def *def = map == NULL ? NULL : map->def;
@@ -263,7 +254,7 @@ bool field_map_check_table(const struct field_map *map, struct err *err)
         const char *name = def->columns[i].name;
 
         if (def->columns[i].source == FROM_VALUE && !map->is_spared[i]) {
-            return field_map_refuse_column(map, name, ERR_SETTINGS, err);
+            return err_set(err, ERR_SETTINGS, 0, EXCLUSION_WHOLE_ROWS, name, def->name);
         }
         if (map->is_spared[i] && field_map_needs(map, name)) {
             lost = name;
@@ -517,7 +508,8 @@ bool field_map_check_record(struct field_map *map, const struct change *change, 
         return true;
     }
     image = map->may_exclude && map->def != NULL ? exclusion_find_image(map->def, change) : NULL;
-    return (image == NULL || field_map_refuse_column(map, image, ERR_DECISION, err)) &&
+    return (image == NULL ||
+            err_set(err, ERR_DECISION, 0, EXCLUSION_WHOLE_ROWS, image, map->def->name)) &&
            field_map_check_names(map, change->key.json, err) &&
            field_map_check_names(map, change->row.json, err) &&
            field_map_check_names(map, change->before.json, err) &&

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "table/value/cell_fit.h"
 #include "table/def/table_form.h"
+#include "table/row/exclusion.h"
 
 #include <limits.h>
 #include <yyjson.h>
@@ -181,6 +182,10 @@ static bool appending_fill_field(struct appending *appending, struct cell *cell,
         !column_is_of_deleted_row(builder, column)) {
         field.json = yyjson_obj_get(builder->change->event, column->name);
         appending->has_op |= strcmp(column->name, "op") == 0;
+        if (field.json != NULL &&
+            !exclusion_check_member(builder->def, column->name, builder->row)) {
+            return false;
+        }
     }
     cell->kind = field.json == NULL || column->is_required ? CELL_DEFAULT : CELL_NULL;
     if (field.json != NULL && !yyjson_is_null(field.json)) {

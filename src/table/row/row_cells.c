@@ -392,6 +392,10 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
                 builder, column->name,
                 "this column would get the excluded fields, too: drop or rename it");
         }
+        if (field.json != NULL &&
+            !exclusion_check_member(builder->def, column->name, builder->row)) {
+            return false;
+        }
     }
     if (field.json == NULL) {
         cell->kind = row_builder_missing(builder, column, field);
