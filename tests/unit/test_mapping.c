@@ -1,3 +1,4 @@
+#include "table/row/exclusion_names.h"
 #include "table/row/field_map.h"
 
 #include <setjmp.h>
@@ -94,6 +95,17 @@ static void a_map_stays_right_and_bounded_if_names_are_data(void **state)
     field_map_free(map);
 }
 
+static void a_path_into_a_field_payload_costs_no_check_of_each_record(void **state)
+{
+    struct field_map *map =
+        field_map_new(CONFIG(exclude, "$.payload.card"), &DIALECT_POSTGRES, TOPIC);
+
+    (void)state;
+    assert_false(exclusion_may_misspell(map, "payload"));
+    assert_true(exclusion_may_misspell(map, "card"));
+    field_map_free(map);
+}
+
 static void only_the_exclusions_of_a_root_hold_for_its_partitions(void **state)
 {
     struct strlist roots = mapping_key_fields(PART(key_fields, "a, AllLines.b"));
@@ -124,6 +136,7 @@ int main(void)
         cmocka_unit_test(an_entry_may_name_the_topic_its_end_or_the_table),
         cmocka_unit_test(an_entry_with_other_capitals_or_the_columns_spelling_is_misspelt),
         cmocka_unit_test(a_map_stays_right_and_bounded_if_names_are_data),
+        cmocka_unit_test(a_path_into_a_field_payload_costs_no_check_of_each_record),
         cmocka_unit_test(only_the_exclusions_of_a_root_hold_for_its_partitions),
     };
 

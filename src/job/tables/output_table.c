@@ -171,6 +171,7 @@ static bool table_run_observe(struct table_run *table_run, struct topic_target *
     const struct config *config = table_run->targets->config;
     const struct source_position since = topic->drift.source.since;
     const bool is_first = !drift_is_known(&topic->drift);
+    bool is_checked;
 
     if (topic->target->def != NULL && config->table.types == TABLE_TYPES_DEBEZIUM) {
         change->is_debezium = true;
@@ -180,9 +181,13 @@ static bool table_run_observe(struct table_run *table_run, struct topic_target *
         !name_clash_check(topic, &config->table, change, &table_run->row)) {
         return false;
     }
-    if (config->table.exclude == NULL ||
-        (topic->map->has_records && !is_first &&
-         !source_position_is_after(topic->drift.source.since, since))) {
+    if (config->table.exclude == NULL || !drift_is_known(&topic->drift)) {
+        return true;
+    }
+    /* Deletes don't set `has_records`. While only they come, one check in each run is enough. */
+    is_checked =
+        topic->map->has_records || (change->row.json == NULL && topic->target->run_records > 0);
+    if (is_checked && !is_first && !source_position_is_after(topic->drift.source.since, since)) {
         return true;
     }
     return relatives_check(table_run->targets, topic, change, is_first,

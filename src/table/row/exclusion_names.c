@@ -69,6 +69,12 @@ static bool path_is_plain(const char *path)
            path_skip_envelopes(path, NULL) == path;
 }
 
+/* True: the path names the field, or leads into it, and no entry has that path. */
+static bool path_is_missed(const struct field_map *map, const char *path, const char *field)
+{
+    return path_behind(path, field) != NULL && !strlist_has(&map->paths, path);
+}
+
 bool exclusion_may_misspell(const struct field_map *map, const char *field)
 {
     bool may = false;
@@ -78,8 +84,8 @@ bool exclusion_may_misspell(const struct field_map *map, const char *field)
             char *entry = entry_respell(map->paths.items[i]);
             struct strlist meant = mapping_fields(&map->scope, entry);
 
-            may = path_behind(meant.items[0], field) != NULL ||
-                  path_behind(path_skip_envelopes(meant.items[0], NULL), field) != NULL;
+            may = path_is_missed(map, meant.items[0], field) ||
+                  path_is_missed(map, path_skip_envelopes(meant.items[0], NULL), field);
             strlist_deinit(&meant);
             free(entry);
         }
@@ -93,9 +99,9 @@ static bool row_exposes(struct field_map *map, yyjson_val *row, const char *path
     yyjson_obj_iter names = yyjson_obj_iter_with(row);
 
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
-        if (path_behind(path, change_json_name(name)) != NULL &&
+        if (path_is_missed(map, path, change_json_name(name)) &&
             !field_map_excludes(map, change_json_name(name))) {
-            return !strlist_has(&map->paths, path);
+            return true;
         }
     }
     return false;

@@ -25,12 +25,6 @@ static bool topic_is_named_after(const char *topic, const char *table)
     return is_named;
 }
 
-/* Debezium has replaced none of the name's characters. */
-static bool topic_has_name(const char *topic, const char *table)
-{
-    return strstr(topic, table) != NULL;
-}
-
 /* True: the event shows that two tables with the topic's name exist at once. When the second one
  * appears, the description gets `mixes_tables`, and that event's position as `since`. */
 static bool drift_meets_clash(struct drift *drift, const char *topic,
@@ -41,7 +35,7 @@ static bool drift_meets_clash(struct drift *drift, const char *topic,
 
     if (strcmp(origin->table, source->table) == 0) {
         return source->mixes_tables && !source_position_is_after(source->since, at) &&
-               !topic_has_name(topic, source->table) && topic_is_named_after(topic, source->table);
+               strstr(topic, source->table) == NULL && topic_is_named_after(topic, source->table);
     }
     if (!topic_is_named_after(topic, source->table) ||
         !topic_is_named_after(topic, origin->table)) {

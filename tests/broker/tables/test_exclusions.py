@@ -216,6 +216,26 @@ def test_other_tables_keep_a_field_that_one_table_excludes(new_case):
     assert job.leaks() == set() and [job.rows(f"SELECT card FROM {name}") for name in others] == [[("open",)]] * 3
 
 
+def test_a_table_without_the_excluded_field_is_no_partition_though_it_comes_first(new_case):
+    job = Job(new_case, None, "ledger", columns=None, tables=["db.sales", "db.sales_roles", "db.sales2"], **{
+        "output.table.match": r".*\.(.*)", "output.table.exclude": "sales.card", "output.create.tables": "true"})
+    for name in "sales_roles", "sales2":
+        job.case.feed(event_of(name, Table(cents=INT)), topic=f"db.{name}")
+    job.case.until_end()
+    assert job.rows("SELECT cents FROM sales_roles UNION ALL SELECT cents FROM sales2") == [(1,), (1,)]
+
+
+def test_a_partition_waits_for_a_new_entry_also_if_only_deletes_come(new_case):
+    job = Job(new_case, None, "ledger", columns=None, tables=["db.sales_2026"], **{
+        "output.table.match": r".*\.(.*)", "output.create.tables": "true"})
+    job.case.feed(event_of("sales_2026"), topic="db.sales_2026")
+    job.case.until_end()
+    job.service.settings["output.table.exclude"] = "sales.card"
+    job.case.feed(*[event_of("sales_2026", op="d")] * 2, topic="db.sales_2026")
+    job.case.until_end(77)
+    assert "may be a partition of" in job.service.log()
+
+
 def test_a_dead_letter_has_the_other_fields_also_after_a_kill(new_case):
     job = Job(new_case, None, "ledger", **{"output.table.exclude": LISTS["exclude"], "output.table.key": "value"})
     job.feed(("2", row(2, "five")), ("x", f'{{"card":"{MARKER}"'), (MARKER, {"card": MARKER}),
