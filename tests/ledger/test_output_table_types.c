@@ -212,9 +212,11 @@ static void a_new_field_becomes_a_column_and_no_column_changes(void **state)
 static void a_new_column_repeats_no_warning(void **state)
 {
     (void)state;
-    PLAY("(id INT PRIMARY KEY, a DEFAULT 1)", COLUMNS,
-         .records = {"1 {'id':1,'a':null}", "2 {'id':2,'a':null,'b':'x'}"},
-         .rows = "1|NULL|NULL; 2|NULL|'x'");
+    PLAY("(a)", COLUMNS,
+         .records = {"- {'a':'__debezium_unavailable_value'}",
+                     "- {'a':'__debezium_unavailable_value','b':'x'}"},
+         .query = "SELECT b FROM t", .rows = "NULL; 'x'",
+         .warnings = {"gets Debezium's placeholder"});
 }
 
 static void a_table_of_the_users_text_gets_columns_and_goes_on_after_a_restart(void **state)

@@ -160,7 +160,7 @@ static void a_table_with_kafka_raw_keeps_its_rules(void **state)
     assert_true(may_change(append, DEFAULTS, ORDERS("old_kafka_raw"), NULL));
 }
 
-static void a_lost_exclusion_is_refused_and_another_key_format_warns(void **state)
+static void a_lost_exclusion_is_refused_and_a_table_without_a_key_takes_any_key_format(void **state)
 {
     const struct config *excluding = MAPPING(.exclude = TEXT("card"));
     struct config *strings = DEFAULTS;
@@ -197,8 +197,9 @@ int main(void)
                                         stderr_tear_down),
         cmocka_unit_test_setup_teardown(a_table_with_kafka_raw_keeps_its_rules, stderr_set_up,
                                         stderr_tear_down),
-        cmocka_unit_test_setup_teardown(a_lost_exclusion_is_refused_and_another_key_format_warns,
-                                        stderr_set_up, stderr_tear_down),
+        cmocka_unit_test_setup_teardown(
+            a_lost_exclusion_is_refused_and_a_table_without_a_key_takes_any_key_format,
+            stderr_set_up, stderr_tear_down),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -70,6 +70,18 @@ def test_events_with_the_old_key_are_written_before_the_key_gains_a_column(new_j
     assert rows(database) == [(1, 2), (1, 7), (1, 8), (2, 2), (2, 7)]
 
 
+def test_a_new_column_of_the_key_gets_the_statement_for_older_rows(new_job, database):
+    job = new_job("v int")
+    job.feed(Table(v=INT).event(1, None))
+    job.until_end()
+    job.feed(Table(key=("id", "v"), v=required(INT)).event(2, 2))
+    job.until_end(77)
+    database.run(re.search(r"needs the column v in older rows.* first run: (.*)", job.service.log())[1].replace("VALUE", "7"))
+    job.service.settings |= ALTER
+    job.until_end()
+    assert rows(database) == [(1, 7), (2, 2)]
+
+
 @pytest.mark.parametrize("way", ["statement", "setting"])
 def test_both_ways_out_that_a_refusal_names_work(new_job, database, way):
     job = new_job("v int, w varchar(3)")

@@ -120,7 +120,7 @@ def test_a_records_own_field_comes_before_its_coordinates(new_job, database, set
     assert rows(database) == wanted
 
 
-def test_an_omitted_field_gets_the_schemas_default_and_a_null_warns(new_job, database):
+def test_an_omitted_field_gets_the_schemas_default_and_a_null_stays_null(new_job, database):
     schema = {"type": "struct", "fields": [
         {"field": "day", "type": "int32", "name": "org.apache.kafka.connect.data.Date", "default": 1},
         {"field": "list", "type": "array", "items": {"type": "double"}, "default": [1.5]},

@@ -162,7 +162,7 @@ def test_a_table_without_the_mark_keeps_its_keys_and_each_spelling_finds_them(ne
     assert case.rows("SELECT text FROM oncesink_event WHERE warning NOT NULL") == []
 
 
-def test_a_time_in_another_unit_than_its_column_tells_needs_an_entry(new_job):
+def test_a_time_in_another_unit_than_its_column_tells_needs_an_entry(new_job, database):
     case = new_job("id int PRIMARY KEY, ns timestamp, us timestamp, ms timestamp", **{"output.table.types": "debezium"})
     row = {"id": 1, "ns": 1798119900123456700, "us": 1798119900123456, "ms": 1798119900123}
     case.feed(({"id": 1}, event(None, row, "sqlserver")))
@@ -171,3 +171,4 @@ def test_a_time_in_another_unit_than_its_column_tells_needs_an_entry(new_job):
         assert f"{entry[:2]}: the unit that the column's precision tells" in case.service.log()
         case.service.settings["output.table.types"] += f", {entry}"
     case.until_end()
+    assert database.rows("SELECT ns, us, ms FROM t") == [tuple(f"2026-12-24T13:45:00.{each}" for each in (123457, 123456, 123))]
