@@ -107,7 +107,7 @@ int user_table_best_index(sqlite3_vtab *table, sqlite3_index_info *info)
 
     (void)table;
     info->estimatedRows = ROWS;
-    info->estimatedCost = (double)ROWS * 40; /* so that it is read once, and other tables by their keys */
+    info->estimatedCost = (double)ROWS * 40; /* so it is read once, other tables by their keys */
     return SQLITE_OK;
 }
 

@@ -24,8 +24,8 @@
 enum {
     TIMEOUT_MS = 30000,
     LIFE_UNKNOWN_S = 300, /* shorter than any provider's */
-    WORDS_SIZE = 512,    /* of what a provider says */
-    TOKEN_KIB_MAX = 512, /* brokers take no larger log-in (sasl.server.max.receive.size) */
+    WORDS_SIZE = 512,     /* of what a provider says */
+    TOKEN_KIB_MAX = 512,  /* brokers take no larger log-in (sasl.server.max.receive.size) */
     HTTP_OK = 200,
     HTTP_BAD_REQUEST = 400,
     HTTP_UNAUTHORIZED = 401,
