@@ -286,13 +286,18 @@ void table_run_note_reset(struct table_run *table_run, const struct topic_target
 static bool column_check_reset(const struct table_def *def, const struct column *column,
                                const struct table_catalog *catalog, struct err *err)
 {
-    const char *preset = column->default_expr;
+    const char *given = column->default_expr;
+    const char *constant = given != NULL && strchr(given, '(') == NULL ? given : "NULL";
     struct column probe = *column;
     bool has_values = false;
     bool ok;
 
-    probe.sql_name = mem_print("nullif(CAST(%s AS text), CAST((%s) AS text))", column->sql_name,
-                               preset != NULL && strchr(preset, '(') == NULL ? preset : "NULL");
+    /* Some of PostgreSQL's types can't be compared. As a numeric(10,2), 0 has the text 0.00. */
+    probe.sql_name = def->dialect->is_ledger
+                         ? mem_print("nullif(%s IS (%s) OR %s IS NULL, 1)", column->sql_name,
+                                     constant, column->sql_name)
+                         : mem_print("nullif(%s::text, CAST(%s AS %s)::text)", column->sql_name,
+                                     constant, column->type);
     ok = catalog->has_values(catalog->arg, def, &probe, &has_values, err);
     free(probe.sql_name);
     return ok && (!has_values ||

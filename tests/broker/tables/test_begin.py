@@ -189,20 +189,20 @@ def test_a_cascade_of_the_ledger_needs_a_trigger(new_case, action, left):
 
 
 @EVERYWHERE
-@pytest.mark.parametrize("default", ["", "DEFAULT '***'"])
-def test_an_update_without_a_key_stops_only_if_an_excluded_column_has_values(line, default):
+@pytest.mark.parametrize("pin", ["text", "text DEFAULT '***'", "text DEFAULT 0", "real DEFAULT 0", "numeric(10,2) DEFAULT 0"])
+def test_an_update_without_a_key_stops_only_if_an_excluded_column_has_values(line, pin):
     def update(old):
         event = {"op": "u", "before": {"id": 1, "v": old, "pin": "x"}, "after": {"id": 1, "v": old + 1, "pin": "x"}, "source": {}}
         line.send((None, json.dumps(event).encode()))
 
     line.run()
-    line.execute(f"CREATE TABLE t (id int, v int, pin text {default}); INSERT INTO t (id, v) VALUES (1, 1)")
+    line.execute(f"CREATE TABLE t (id int, v int, pin {pin}); INSERT INTO t (id, v) VALUES (1, 1)")
     line.flags.append("-Xoutput.table.exclude=pin")
     update(1)
     update(2)
     line.run("-Xbatch.max.records=1")
     assert rows(line) == [(1, 3)]
-    line.execute("UPDATE t SET pin = 'own'")
+    line.execute("UPDATE t SET pin = '7'")
     update(3)
     assert "in the excluded column pin" in line.call("oncesinkd", "--check=brokers", code=77)
     line.execute(re.findall(r"Run: (.*)", line.run(code=77))[-1])
