@@ -607,7 +607,8 @@ def test_without_describe_configs_it_works_and_says_what_it_cannot_see(at, new_j
 
 
 def test_a_job_that_keeps_its_bad_records_needs_only_to_read(at, new_job):
-    job = new_job(settings={"output.table": "t", "output.create.tables": "true", "on.bad.record": "keep"})
+    job = new_job(settings={"output.table": "t", "output.create.tables": "true", "output.table.deletes": "ignore",
+                            "on.bad.record": "keep"})
     service = job.service
     ends = {topic: {number: each["high"] for number, each in partitions.items()}
             for topic, partitions in at("ends", topics=list(job.inputs)).items()}
