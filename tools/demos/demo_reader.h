@@ -36,6 +36,6 @@ void demo_compare(const struct demo_topics *topics, struct demo_account *account
 int64_t demo_count_batch(const struct demo_topics *topics, int64_t batch);
 
 /* Prints the message and ends the process with exit code 1. */
-[[noreturn]] void demo_give_up(const char *format, ...) __attribute__((format(printf, 1, 2)));
+void demo_give_up(const char *format, ...) __attribute__((noreturn, format(printf, 1, 2)));
 
 #endif

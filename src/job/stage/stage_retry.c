@@ -241,14 +241,15 @@ static bool loading_read_originals(struct loading *loading, struct job *job, str
 static bool record_lacks_original(struct records *records, size_t index)
 {
     struct input_record *record = &records->items[index];
+    const struct translated key = {.text = record->key};
+    const struct translated value = {.text = record->value};
     struct bytes own;
 
     if (exclusion_withheld(record->headers, &own) != WITHHELD_RECORD) {
         record->headers = own;
         return false;
     }
-    records_translate(records, index, (struct translated){.text = record->key},
-                      (struct translated){.text = record->value},
+    records_translate(records, index, key, value,
                       "its topic no longer has it, and the job hasn't stored it whole, because of "
                       "output.table.exclude or include. Produce it again");
     return true;

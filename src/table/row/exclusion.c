@@ -344,8 +344,10 @@ struct bytes exclusion_write_value(struct field_map *map, struct change *change,
     buffer_put(room, text.at, (size_t)text.size);
     *buffer_room(room, 1) = '\0';
     records_deinit(&scratch);
-    return cutting.is_unreadable ? (struct bytes){.size = -1}
-                                 : (struct bytes){.at = room->at, .size = (int64_t)room->size};
+    if (cutting.is_unreadable) {
+        return (struct bytes){.size = -1};
+    }
+    return (struct bytes){.at = room->at, .size = (int64_t)room->size};
 }
 
 /* Walks a row or a key only for what the walk finds. */
