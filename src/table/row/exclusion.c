@@ -440,8 +440,8 @@ enum withheld exclusion_withheld(struct bytes headers, struct bytes *own_out)
             break;
         }
         if (rest.size == 0 && bytes_begin(name, WITHHELD_HEADER)) {
-            *own_out = before == 0 ? (struct bytes){.size = -1}
-                                   : (struct bytes){.at = headers.at, .size = before};
+            own_out->at = before == 0 ? NULL : headers.at;
+            own_out->size = before == 0 ? -1 : before;
             return bytes_begin(value, "fields") ? WITHHELD_FIELDS : WITHHELD_RECORD;
         }
     }
