@@ -13,6 +13,7 @@
 #include "protocol/packed_headers.h"
 #include "table/row/exclusion_names.h"
 
+#include <ctype.h>
 #include <strings.h>
 #include <yyjson.h>
 
@@ -47,6 +48,9 @@ static void cutting_deinit(struct cutting *cutting)
 
 static bool text_may_have_fields(const char *text)
 {
+    if (isalnum((unsigned char)text[0])) {
+        return false; /* as most texts */
+    }
     text += text_mark(text, strnlen(text, 3));
     text += strspn(text, " \t\r\n");
     return text[0] == '{' || (text[0] == '[' && strchr(text, '{') != NULL);
@@ -74,11 +78,15 @@ static bool paths_begin(const struct field_map *map, const char *names, size_t s
 /* True: an excluded path leads into a field of this row or key. Most records end here. */
 static bool paths_enter(const struct field_map *map, yyjson_val *row)
 {
-    yyjson_obj_iter names = yyjson_obj_iter_with(map->paths.count > 0 ? row : NULL);
+    yyjson_obj_iter names = yyjson_obj_iter_with(map->path_initials != 0 ? row : NULL);
 
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
-        if (value_may_have_fields(yyjson_obj_iter_get_val(name)) &&
-            paths_begin(map, change_json_name(name), yyjson_get_len(name), '.')) {
+        const char *text = change_json_name(name);
+
+        /* The path ".a" leads into the field with the empty name. */
+        if ((text[0] == '\0' || (map->path_initials & field_map_initial(text)) != 0) &&
+            value_may_have_fields(yyjson_obj_iter_get_val(name)) &&
+            paths_begin(map, text, yyjson_get_len(name), '.')) {
             return true;
         }
     }
@@ -379,15 +387,17 @@ static bool key_is_damaged(const struct change_part *key)
 bool exclusion_check(struct field_map *map, const struct change *change,
                      const struct source_table *source, struct row *row)
 {
-    if (cutting_try(map, change->key.json).cuts > 0 && field_map_takes_key(map)) {
+    const bool has_paths = map->path_initials != 0;
+
+    if (has_paths && cutting_try(map, change->key.json).cuts > 0 && field_map_takes_key(map)) {
         return row_refuse_table(
             row,
             "output.table.exclude leaves out a nested field that is in the "
             "keys of the topic '%s'. The table gets these keys: change the list",
             map->scope.topic);
     }
-    if (cutting_try(map, change->row.json).is_unreadable ||
-        cutting_try(map, change->before.json).is_unreadable) {
+    if (has_paths && (cutting_try(map, change->row.json).is_unreadable ||
+                      cutting_try(map, change->before.json).is_unreadable)) {
         row_refuse(row, "value", "a path of output.table.exclude leads into invalid JSON");
         return false;
     }

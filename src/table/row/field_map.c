@@ -12,6 +12,18 @@ enum { FIELDS_MAX = 4096 }; /* beyond that, the names are probably data */
 
 /* ---- memory ---- */
 
+static void field_map_read_paths(struct field_map *map)
+{
+    strlist_deinit(&map->paths);
+    map->paths = mapping_paths(&map->scope, map->config->table.exclude);
+    map->path_initials = 0;
+    for (size_t i = 0; i < map->paths.count; i++) {
+        if (strchr(map->paths.items[i], '.') != NULL) {
+            map->path_initials |= field_map_initial(map->paths.items[i]);
+        }
+    }
+}
+
 struct field_map *field_map_new(const struct config *config, const struct dialect *dialect,
                                 const char *topic)
 {
@@ -27,7 +39,7 @@ struct field_map *field_map_new(const struct config *config, const struct dialec
                               .may_exclude =
                                   config->table.exclude != NULL || config->table.include != NULL};
     map->key_fields = mapping_key_fields(&map->scope);
-    map->paths = mapping_paths(&map->scope, config->table.exclude);
+    field_map_read_paths(map);
     mapping_types(&map->scope, &map->types);
     return map;
 }
@@ -153,8 +165,7 @@ void field_map_bind(struct field_map *map, struct table_def *def)
     }
     field_map_reset(map);
     map->scope = table_def_scope(def, map->config, map->scope.topic);
-    strlist_deinit(&map->paths);
-    map->paths = mapping_paths(&map->scope, map->config->table.exclude);
+    field_map_read_paths(map);
     map->def = def;
     map->key = def == NULL ? NULL : field_map_find_key(map);
     if (def == NULL) {

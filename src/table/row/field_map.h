@@ -37,6 +37,7 @@ struct field_map {
     struct field_type types;     /* as mapping_types gives them */
     bool may_exclude;            /* `exclude` or `include` is set */
     struct strlist paths;        /* of `exclude`, as mapping_paths gives them */
+    uint32_t path_initials;      /* field_map_initial of each of them that has a dot */
     bool has_records;            /* with fields, since the start */
 
     /* Private to field_map.c. */
@@ -51,6 +52,12 @@ struct field_map {
     size_t count;
     struct mapped_field *overflow; /* the last field for which the map had no room */
 };
+
+/* A bit for the name's first letter, whatever its case. */
+static inline uint32_t field_map_initial(const char *name)
+{
+    return UINT32_C(1) << (name[0] & 31);
+}
 
 /* NULL: there is no mapping. Borrows its arguments. */
 struct field_map *field_map_new(const struct config *config, const struct dialect *dialect,
