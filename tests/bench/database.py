@@ -65,6 +65,7 @@ class Bench:
             "job.name": table, "bootstrap.servers": self.topics.bootstrap, "input.topics": "orders",
             "output.database": self.database.address, "output.table": table, "batch.interval.ms": 0,
             "output.table.exclude": "currency, customer" + ("" if kind.endswith("upsert") else ", id"),
+            "output.table.key": "key" if kind.endswith("upsert") else "auto",
             "batch.max.records": BATCH, "output.create.topics": "true", "error.topic": f"{table}-error",
             "on.bad.record": "set-aside" if kind == "bad" else "stop", **(SHARED if kind.startswith("shared-") else {})})
         deadline, before = time.monotonic() + 600, self.cpu_s()
