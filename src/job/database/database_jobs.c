@@ -104,14 +104,14 @@ static bool insert_appends(const struct table_def *def, const struct rows_table 
     return key == NULL || named < key->count;
 }
 
-/* Adds the table to the list if it has rows. Users empty a table to fill it again. */
-static bool table_list_add_filled(struct buffer *list, struct database *database,
+/* `if_filled`: leaves the table out if it is empty. */
+static bool table_list_add_topics(struct buffer *list, struct database *database,
                                   const struct table_def *def, const struct strlist *topics,
-                                  struct err *err)
+                                  bool if_filled, struct err *err)
 {
-    bool has_rows;
+    bool has_rows = true;
 
-    if (!postgres_table_has_values(database->postgres, def, NULL, &has_rows, err)) {
+    if (if_filled && !postgres_table_has_values(database->postgres, def, NULL, &has_rows, err)) {
         return false;
     }
     for (size_t i = 0; has_rows && i < topics->count; i++) {
@@ -121,7 +121,8 @@ static bool table_list_add_filled(struct buffer *list, struct database *database
 }
 
 /* The job's tables that take a record a second time as a new row. */
-static bool database_list_appended(struct database *database, struct buffer *list, struct err *err)
+static bool database_list_appended(struct database *database, bool if_filled, struct buffer *list,
+                                   struct err *err)
 {
     const struct targets *targets = output_table_targets(database->job->pipeline->table);
     const struct rows *shape = pipeline_shape(database->job->pipeline);
@@ -132,15 +133,35 @@ static bool database_list_appended(struct database *database, struct buffer *lis
         const struct table_def *def = database_target_def(database, targets->items[i]);
 
         ok = def == NULL || !target_appends(def, &config->table) ||
-             table_list_add_filled(list, database, def, &targets->items[i]->topics, err);
+             table_list_add_topics(list, database, def, &targets->items[i]->topics, if_filled, err);
     }
     for (size_t i = 0; ok && targets == NULL && i < shape->table_count; i++) {
         const struct table_def *def =
             postgres_tables_peek(&database->tables, shape->tables[i].name);
 
         ok = def == NULL || !insert_appends(def, &shape->tables[i]) ||
-             table_list_add_filled(list, database, def, &config->input_topics, err);
+             table_list_add_topics(list, database, def, &config->input_topics, if_filled, err);
     }
+    return ok;
+}
+
+/* *fault_out: which other job has written these offsets to such a table; NULL = none has. */
+static bool database_find_job_ahead(struct database *database, struct shared_offsets *next,
+                                    bool if_filled, char **fault_out, struct err *err)
+{
+    struct buffer list = {0};
+    bool ok = database_list_appended(database, if_filled, &list, err);
+
+    free(*fault_out);
+    *fault_out = NULL;
+    if (ok && list.size > 0) {
+        char *tables = mem_print("[%s]", list.at);
+
+        ok = postgres_job_find_ahead(database->postgres, database->job->runtime.config, tables,
+                                     next, fault_out, err);
+        free(tables);
+    }
+    buffer_deinit(&list);
     return ok;
 }
 
@@ -149,7 +170,6 @@ static bool database_check_job_ahead(struct database *database, struct err *err)
 {
     const struct job *job = database->job;
     struct shared_offsets next = {0};
-    struct buffer list = {0};
     char *fault = NULL;
     bool ok;
 
@@ -168,19 +188,12 @@ static bool database_check_job_ahead(struct database *database, struct err *err)
         memcpy(item.topic_id, input->topic_id, sizeof(item.topic_id));
         shared_offsets_put(&next, &item);
     }
-    ok = database_list_appended(database, &list, err);
-    if (ok && list.size > 0) {
-        char *tables = mem_print("[%s]", list.at);
-
-        ok = postgres_job_find_ahead(database->postgres, job->runtime.config, tables, &next, &fault,
-                                     err) &&
-             (fault == NULL ||
-              err_set(err, ERR_SETTINGS, 0, "rows would be written twice: %s", fault));
-        free(tables);
-    }
+    /* Users empty a table to fill it again. Looking for rows costs round trips for each table. */
+    ok = database_find_job_ahead(database, &next, false, &fault, err) &&
+         (fault == NULL || database_find_job_ahead(database, &next, true, &fault, err)) &&
+         (fault == NULL || err_set(err, ERR_SETTINGS, 0, "rows would be written twice: %s", fault));
     database->has_seen_jobs = ok && next.count > 0; /* a member begins without partitions */
     free(fault);
-    buffer_deinit(&list);
     shared_offsets_deinit(&next);
     return ok;
 }
