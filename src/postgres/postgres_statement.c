@@ -426,12 +426,14 @@ static void add_erases(struct buffer *text, const struct postgres_writer *writer
         if (writer->maps[i].may_be_toast) {
             const char *name = writer->maps[i].column->sql_name;
 
+            /* The copy may have compressed a value that its source stores apart. */
             strbuf_add(text,
-                       " WHEN substr(" FLAGS ", %zu, 1) = '%c' AND pg_column_size(t.%s) >= %d AND "
-                       "(SELECT sum(least(coalesce(n, 0), pg_column_size(t.%s))) FROM "
-                       "unnest(ARRAY[%s]) n) >= %d THEN %zu",
-                       i + 1, FLAG_MAYBE_TOAST, name, ROW_LARGE_BYTES, name, sizes.at,
-                       ROW_TOASTED_BYTES, i + 1);
+                       " WHEN substr(" FLAGS ", %zu, 1) = '%c' AND (pg_column_size(t.%s::text::%s) "
+                       ">= %d OR pg_column_size(t.%s) >= %d AND (SELECT sum(least(coalesce(n, 0), "
+                       "pg_column_size(t.%s))) FROM unnest(ARRAY[%s]) n) >= %d) THEN %zu",
+                       i + 1, FLAG_MAYBE_TOAST, name, writer->maps[i].column->type,
+                       ROW_TOASTED_BYTES, name, ROW_LARGE_BYTES, name, sizes.at, ROW_TOASTED_BYTES,
+                       i + 1);
         }
     }
     strbuf_add(text, " END FROM %s t WHERE %s", writer->def->name,

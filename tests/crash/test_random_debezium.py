@@ -54,6 +54,8 @@ CAUSES = {
         r"placeholder|unavailable|large value|TOAST",
         lambda t, seen: seen["placeholders"] and (seen["repeats"] or seen["key changes"] and t.partitions > 1
                                                   or may_collide(t, seen))),
+    "null for a large value": (     # Debezium sends null for an unchanged large real[]
+        r"a null would erase a large value", lambda t, seen: "real[]" in t.large.values() and t.identity != "FULL"),
     "repeats without a key": (
         r"seems to repeat events", lambda t, seen: seen["repeats"] and seen["events without a key"]),
     "no equal row": (
@@ -186,10 +188,6 @@ class Round:
         """(its name, what is wrong or None). A dead letter needs a true cause even if the table is equal."""
         seen, key = self.seen[table.name], f"public.{table.name}"
 
-        def differs(without=()):
-            rest = [{column: row[column] for column in row if column not in without} for row in rows]
-            return differences({key: rest}, copied).get(key)
-
         def cause(text):
             return next((name for name, (words, is_true) in CAUSES.items()
                          if re.search(words, text) and is_true(table, seen)), None)
@@ -198,15 +196,10 @@ class Round:
         # A warning about dead letters quotes the first one, which `letters` has.
         warnings = [line for line in re.findall(r" warning: (.*)", service.log_path.read_text(errors="replace"))
                     if re.search(rf"\b{table.name}\b", line) and "set aside" not in line]
-        # Debezium sends null for an unchanged large real[]. A warning of that excuses only the column that it names.
-        erased = [column for column, kind in table.large.items() if kind == "real[]" and table.identity != "FULL"
-                  and any(re.search(rf"\b{column}\b.*REPLICA IDENTITY FULL", line) for line in warnings)]
-        difference = differs(without=erased)
+        difference = differences({key: rows}, copied).get(key)
         causes = [each for each in map(cause, letters + warnings) if each]
         if untrue := [letter for letter in letters if not cause(letter)]:
             return "wrong", f"has a dead letter without a true cause: {untrue[0]}"
-        if not difference and differs():
-            return "null for a large value", None
         if not difference:
             return "equal, with dead letters" if letters else "equal", None
         if causes:

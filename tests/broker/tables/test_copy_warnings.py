@@ -58,9 +58,10 @@ def test_a_warning_counts_once_though_its_batch_runs_twice(new_job, where):
 
 
 @everywhere
-def test_a_null_never_erases_a_value_of_toast_size(new_job):
+@pytest.mark.parametrize("large", [list(range(400)), [7] * 700], ids=["plain", "compressed"])
+def test_a_null_never_erases_a_value_of_toast_size(new_job, large):
     job, table = new_job(), Table(v={"type": "array", "items": REAL})
-    run(job, table.event(1, list(range(99))), table.event(2, list(range(400))))
+    run(job, table.event(1, list(range(99))), table.event(2, large))
     assert run(job, table.event(1, None, op="u")) == []
     assert run(job, table.event(2, None, op="u"), code=77) == []
     assert "v: a null would erase a large value" in job.service.log()
