@@ -37,9 +37,15 @@ ROUTER = {"transforms": "shards", "transforms.shards.type": "io.debezium.transfo
           "transforms.shards.topic.regex": r"(.*\.t\d+)_[ab]", "transforms.shards.topic.replacement": "$1"}
 
 
+def may_erase(table, seen):
+    """Debezium sends null for an unchanged large real[]. That event is set aside, so its row keeps its key and values."""
+    return "real[]" in table.large.values() and table.identity != "FULL"
+
+
 def may_collide(table, seen):
     """A row may come while another one still has its unique value. It is refused, and later events miss it."""
-    return table.has_unique and (table.partitions > 1 or seen["repeats"] or seen["truncates"] and table.is_routed)
+    return table.has_unique and (table.partitions > 1 or seen["repeats"] or seen["truncates"] and table.is_routed
+                                 or may_erase(table, seen))
 
 
 # What a job may say. name: (its words, whether that can be true of a table `t` whose topic has the events `seen`)
@@ -53,9 +59,8 @@ CAUSES = {
     "placeholder without its row": (
         r"placeholder|unavailable|large value|TOAST",
         lambda t, seen: seen["placeholders"] and (seen["repeats"] or seen["key changes"] and t.partitions > 1
-                                                  or may_collide(t, seen))),
-    "null for a large value": (     # Debezium sends null for an unchanged large real[]
-        r"a null would erase a large value", lambda t, seen: "real[]" in t.large.values() and t.identity != "FULL"),
+                                                  or seen["key changes"] and may_erase(t, seen) or may_collide(t, seen))),
+    "null for a large value": (r"a null would erase a large value", may_erase),
     "repeats without a key": (
         r"seems to repeat events", lambda t, seen: seen["repeats"] and seen["events without a key"]),
     "no equal row": (
