@@ -38,8 +38,9 @@ ROUTER = {"transforms": "shards", "transforms.shards.type": "io.debezium.transfo
 
 
 def may_erase(table, seen):
-    """Debezium sends null for an unchanged large real[]. That event is set aside, so its row keeps its key and values."""
-    return "real[]" in table.large.values() and table.identity != "FULL"
+    """Debezium sends null for an unchanged large real[] or inet[], and a text[] has the schema of the latter. Such an event
+    is set aside, so its row keeps its key and values."""
+    return bool({"real[]", "text[]"} & {*table.large.values()}) and table.identity != "FULL"
 
 
 def may_collide(table, seen):

@@ -138,6 +138,11 @@ static void a_null_that_may_stand_for_a_large_value_is_refused(void **state)
          ERASES);
     PLAY(LISTS, .records = {WITH_LIST("c", "null", "[" HALF "]"), WITH_LIST("u", "null", "null")},
          .rows = "1|NULL");
+    /* An unchanged integer[] would be a placeholder. */
+    PLAY(LISTS,
+         .records = {WITH_LIST("c", "null", LONG_LIST),
+                     "1 " TYPED(LIST_OF("{'type':'int32'}"), AT(1, "u", "null", "{'v':null}"))},
+         .rows = "1|NULL");
     /* The insert of this change of a key is in another partition, so the row isn't moved. */
     PLAY(LISTS, .has_partitions = true,
          .records = {WITH_LIST("c", "null", LONG_LIST),

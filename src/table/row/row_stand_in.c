@@ -15,6 +15,15 @@
 
 /* ---- a null for a large value ---- */
 
+/* text[] and bigint[] have one, too. But their schemas are those of inet[] and oid[], which have
+ * none. */
+static bool array_has_placeholder(const struct field_type *item)
+{
+    return item != NULL &&
+           (item->kind == FIELD_INT32 || item->kind == FIELD_DATE || item->kind == FIELD_UUID ||
+            item->kind == FIELD_JSON || item->kind == FIELD_BYTES);
+}
+
 /* Strings, bytes and maps have a placeholder, and most other types are small. */
 static bool type_may_lack_placeholder(const struct column *column, const struct field_type *type)
 {
@@ -22,8 +31,10 @@ static bool type_may_lack_placeholder(const struct column *column, const struct 
         return column->is_list || column->kind == COLUMN_OTHER || column->kind == COLUMN_BITS ||
                column->kind == COLUMN_GEOMETRY;
     }
-    return type->kind == FIELD_LIST || type->kind == FIELD_STRUCT || type->kind == FIELD_BITS ||
-           type->kind == FIELD_GEOMETRY;
+    if (type->kind == FIELD_LIST) {
+        return !array_has_placeholder(field_type_item(type));
+    }
+    return type->kind == FIELD_STRUCT || type->kind == FIELD_BITS || type->kind == FIELD_GEOMETRY;
 }
 
 /* A flattened event may be an update, and so is the insert of a change of a key. */
