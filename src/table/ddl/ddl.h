@@ -7,6 +7,7 @@
 #include "config/config.h"
 #include "table/change/change.h"
 #include "table/row/field_map.h"
+#include "table/value/cell.h"
 
 /* Marks a table for sqlite_table_times.c. Before the first column, SQLite keeps it through each
  * ALTER TABLE. Ledgers have this text: never change it. */
@@ -68,6 +69,18 @@ bool ddl_add_op(struct ddl *ddl, const struct table_def *def, const struct diale
 
 /* Some column's type is known. */
 bool ddl_has_columns(const struct ddl *ddl);
+
+/* ---- ddl_types.c ---- */
+
+/* Refines a new column's type with one more field. A schema wins over a guess. Of two schemas the
+ * first wins, as it would if its record were in an earlier batch, unless the later type is
+ * wider. */
+void ddl_column_learn(const struct ddl *ddl, struct ddl_column *column, const struct change *change,
+                      struct field field);
+
+/* With output.table.rules = append, kafka_raw has the values that don't fit. So the column is for
+ * most values, or else for all. A column of numbers takes any number. */
+void ddl_column_guess_for_most(struct ddl_column *column);
 
 /* ---- ddl_statement.c ---- */
 
