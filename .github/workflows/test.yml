@@ -23,10 +23,10 @@ jobs:
     env:
       LANG: C.UTF-8
     steps:
-      - name: Install git for the history, and curl for tools/toolchain
+      - name: Install git, which the tests need for the history
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends ca-certificates curl git
+          apt-get install -y --no-install-recommends ca-certificates git
           git config --system --add safe.directory '*'
       - uses: actions/checkout@v5
         with:
