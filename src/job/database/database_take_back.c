@@ -50,6 +50,20 @@ static bool staged_is_in_inputs(struct job *job, bool *is_out, struct err *err)
     return ok;
 }
 
+/* A retry has no ranges. The ledger has its records, unless it retries only rows. */
+static bool staged_has_records(struct job *job, bool *has_out, struct err *err)
+{
+    struct batch from = {0};
+    struct records records = {0};
+    const bool is_retry = job->active.plan.range_count == 0;
+    const bool ok = !is_retry || stage_reload_retried(job, &from, &records, err);
+
+    *has_out = !is_retry || records.count > 0;
+    records_deinit(&records);
+    batch_deinit(&from);
+    return ok;
+}
+
 /* Kafka gets the outbox after the database has the rows. But the database may be restored. */
 static bool staged_is_unsent(struct job *job, bool *is_out, struct err *err)
 {
@@ -70,20 +84,23 @@ static bool staged_find_obstacle(struct job *job, bool is_wanted, const char **o
     struct ledger_staged_effects effects;
     bool is_unsent = true;
     bool is_there = true;
+    bool has_records;
 
     *obstacle_out = NULL;
     if (!delivery_await_disk(&job->delivery, true, err) ||
-        !ledger_database_staged_effects(job->runtime.ledger, &effects, err)) {
+        !ledger_database_staged_effects(job->runtime.ledger, &effects, err) ||
+        !staged_has_records(job, &has_records, err)) {
         return false;
     }
-    if (job->active.plan.range_count == 0) {
-        *obstacle_out = "it has read no input";
+    if (!has_records) {
+        *obstacle_out = "it retries rows whose records the ledger lacks";
     } else if (effects.has_changed_tables) {
         *obstacle_out = "its SQL has changed tables of the ledger";
     } else if (effects.has_skipped_row) {
         *obstacle_out = "one of its rows is skipped";
-    } else if (is_wanted && (!staged_is_unsent(job, &is_unsent, err) ||
-                             !staged_is_in_inputs(job, &is_there, err))) {
+    } else if (is_wanted &&
+               (!staged_is_unsent(job, &is_unsent, err) ||
+                (job->active.plan.range_count > 0 && !staged_is_in_inputs(job, &is_there, err)))) {
         return false;
     } else if (!is_unsent) {
         *obstacle_out = "Kafka has some of its output";
@@ -117,6 +134,7 @@ static void take_back_apply(struct job *job)
                                           .next_offset = range->from,
                                           .leader_epoch = range->leader_epoch};
     }
+    job->retries |= batch->range_count == 0;
     stage_give_up(job);
     topics_settled(&job->topics, batch, inputs);
     free(inputs);

@@ -46,6 +46,19 @@ static void cutting_deinit(struct cutting *cutting)
 
 /* ---- paths ---- */
 
+static bool text_may_have_fields(const char *text);
+
+/* True: the text is a JSON string, whose content may have fields. */
+static bool text_encodes_fields(const char *text)
+{
+    yyjson_doc *doc = change_json_read((struct bytes){.at = text, .size = (int64_t)strlen(text)});
+    const char *content = yyjson_get_str(yyjson_doc_get_root(doc));
+    const bool may = content != NULL && text_may_have_fields(content);
+
+    yyjson_doc_free(doc);
+    return may;
+}
+
 static bool text_may_have_fields(const char *text)
 {
     if (isalnum((unsigned char)text[0])) {
@@ -53,6 +66,9 @@ static bool text_may_have_fields(const char *text)
     }
     text += text_mark(text, strnlen(text, 3));
     text += strspn(text, " \t\r\n");
+    if (text[0] == '"') { /* as Debezium sends a jsonb that holds encoded JSON */
+        return strchr(text, '{') != NULL && text_encodes_fields(text);
+    }
     return text[0] == '{' || (text[0] == '[' && strchr(text, '{') != NULL);
 }
 

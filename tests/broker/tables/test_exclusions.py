@@ -167,6 +167,34 @@ def test_an_appended_value_that_misses_its_column_is_in_kafka_raw_without_the_ex
     assert job.leaks() == set()
 
 
+@BOTH
+def test_a_path_leads_into_json_however_often_it_is_encoded(new_case, database, where):
+    job = Job(new_case, database, where, **{"output.table.exclude": LISTS["exclude"]})
+    whole, rest, buyers = row(0, 0)["buyer"], {"cards": [{}]}, []
+    for number in range(4):
+        whole, rest = compact(whole), compact(rest)
+        buyers.append((rest,))
+        job.feed((str(number), row(number, 5) | {"buyer": whole}), ("9", row(9, "five") | {"buyer": whole}))
+    quotations = ['"{name}" is missing', '"Ada"']
+    job.feed(*((str(5 + index), row(5 + index, 5) | {"buyer": each}) for index, each in enumerate(quotations)))
+    job.case.until_end()
+    assert job.rows("SELECT buyer FROM t ORDER BY id") == buyers + [(each,) for each in quotations]
+    assert job.leaks() == set() and len(job.case.read("error")) == 4
+
+
+def test_a_new_entry_holds_for_a_retry_that_is_staged(new_case, database):
+    job = Job(new_case, database, "alone", columns=COLUMNS + ", card text")
+    job.feed(("1", row(1, -1)), ("2", row(2, -2)))
+    job.case.until_end()
+    database.run("ALTER TABLE t DROP CONSTRAINT paid")
+    assert recover("retry", job.service.file, "--yes").code == 0
+    assert job.service.run("--until-end", failpoint="database-before-commit:kill") == -9
+    job.service.settings["output.table.exclude"] = LISTS["exclude"]
+    job.case.until_end()
+    assert job.rows("SELECT id, cents FROM t ORDER BY id") == [(1, -1), (2, -2)] and "public.t" not in job.leaks()
+    assert job.case.rows("SELECT count(*) FROM set_aside_records") == [(0,)]
+
+
 def test_a_dead_letter_lacks_the_default_of_an_excluded_field(new_case):
     job = Job(new_case, None, "ledger", **{"output.table.exclude": LISTS["exclude"]})
     table = Table(cents=TEXT | {"default": "kept"}, card=TEXT | {"default": MARKER},
