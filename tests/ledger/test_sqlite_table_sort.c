@@ -147,6 +147,74 @@ static void each_of_two_tables_gets_its_rows(void **state)
     assert_string_equal(rows, "x4,y2,x3,y1");
 }
 
+enum { MANY_RECORDS = 2100 }; /* enough to wait without a sort, in a job with two topics */
+
+/* Returns what the job has left, and then the table's rows. The caller frees the text. */
+static char *fill_many(const char *table, struct table_job job, int bad_record)
+{
+    struct sql_input *inputs = mem_array(MANY_RECORDS, sizeof(*inputs));
+    char *own = mem_print("CREATE TABLE t %s", table);
+    char *rows = mem_zero((size_t)MANY_RECORDS * 32);
+    unsigned seed = 1;
+    char *text;
+
+    for (int i = 0; i < MANY_RECORDS; i++) {
+        const int kind = i == bad_record ? 2 : rand_r(&seed) % 40;
+
+        inputs[i].key = mem_print("{\"id\":%d}", i);
+        if (kind > 0) {
+            inputs[i].value = mem_print(kind == 1 ? "{\"a\":%d}" : "{\"a\":%d,\"b\":\"b%d\"}",
+                                        i == bad_record ? -1 : rand_r(&seed) % 9, i);
+        }
+    }
+    job.own = own;
+    tell(&place, "DROP TABLE IF EXISTS t");
+    text = mem_text(run_table_job(ledger, &job, inputs, MANY_RECORDS));
+    ask_text(&place,
+             "SELECT ifnull(group_concat(quote(id) || quote(a) || quote(b)), '') "
+             "FROM (SELECT * FROM t ORDER BY rowid)",
+             rows, (size_t)MANY_RECORDS * 32);
+    for (int i = 0; i < MANY_RECORDS; i++) {
+        free((char *)inputs[i].key);
+        free((char *)inputs[i].value);
+    }
+    free(inputs);
+    free(own);
+    own = mem_print("%s%s", text, rows);
+    free(text);
+    free(rows);
+    return own;
+}
+
+/* A default with a function keeps a table's rows from waiting. */
+static void rows_in_one_statement_leave_what_single_rows_leave(void **state)
+{
+    static const char *const CASES[] = {
+        "id INT, a, b",
+        "id TEXT, a, b, kafka_offset INTEGER",
+        "id INT, a, b DEFAULT 'none'",
+        "id INT, c AS (a + 1), a, b",
+        "id INT, a, b NOT NULL ON CONFLICT IGNORE",
+    };
+
+    (void)state;
+    for (size_t i = 0; i < 4 * COUNT(CASES); i++) {
+        const struct table_job job = {.settings.key = TABLE_KEY_NONE,
+                                      .sort_bytes = i % 2 == 0 ? 0 : 20000};
+        const int bad_record = i % 4 < 2 ? -1 : 1003;
+        char *table = mem_print("(%s, CHECK (a >= 0))", CASES[i / 4]);
+        char *single = mem_print("(%s, z DEFAULT (abs(1)), CHECK (a >= 0))", CASES[i / 4]);
+        char *rows[] = {fill_many(table, job, bad_record), fill_many(single, job, bad_record)};
+
+        assert_string_equal(rows[0], rows[1]);
+        assert_says(rows[0], bad_record < 0 ? "'b" : "CHECK constraint failed");
+        free(rows[0]);
+        free(rows[1]);
+        free(single);
+        free(table);
+    }
+}
+
 /* Each has its own connection: a TEMP trigger outlives its table, and would end all sorting. */
 #define TEST(name) cmocka_unit_test_setup_teardown(name, started_setup, started_teardown)
 
@@ -158,6 +226,7 @@ int main(void)
         TEST(a_key_in_several_spellings_gets_its_last_record),
         TEST(a_value_that_is_too_long_to_wait_stays_whole_and_in_its_place),
         TEST(each_of_two_tables_gets_its_rows),
+        TEST(rows_in_one_statement_leave_what_single_rows_leave),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

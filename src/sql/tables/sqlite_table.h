@@ -59,9 +59,9 @@ MUST_CHECK bool sqlite_table_spell_times(struct sqlite_tables *tables,
 
 /* ---- sqlite_table_sort.c ---- */
 
-/* Writes the row of the record `input`. With the run's `sort_bytes` a copy of it may wait, at most
- * until the flush. Errors are those of user_sql_run, and may be an earlier row's. True with
- * row->fault: nothing is written, because the old row that this change needs isn't in the table. */
+/* Writes the row of the record `input`. A copy of it may wait, at most until the flush. Errors are
+ * those of user_sql_run, and may be an earlier row's. True with row->fault: nothing is written,
+ * because the old row that this change needs isn't in the table. */
 MUST_CHECK bool sqlite_table_add(struct sqlite_tables *tables, const struct target *target,
                                  struct input_record *input, struct row *row, bool is_one_partition,
                                  struct err *err);

@@ -5,8 +5,11 @@
 #include "sql/tables/sqlite_table.h"
 #include "sql/user_sql_internal.h"
 
+enum { TABLE_ROWS_AT_ONCE = 8 }; /* SQLite then needs half the time for a narrow row */
+
 enum table_statement {
-    TABLE_WRITE, /* an upsert, or without a key an insert */
+    TABLE_WRITE,      /* an upsert, or without a key an insert */
+    TABLE_WRITE_ROWS, /* inserts TABLE_ROWS_AT_ONCE rows into a table without a key */
     TABLE_UPDATE,
     TABLE_EXISTS,
     TABLE_MOVE,     /* with kafka_deleted it copies the row */
@@ -26,9 +29,10 @@ struct sqlite_table {
     sqlite3_stmt *statements[TABLE_STATEMENTS];
 };
 
-/* The rows that wait in a run. Zero if it doesn't sort. */
+/* The rows that wait in a run. Zero if none may. */
 struct sqlite_sort {
     bool *is_order_free; /* by target index */
+    size_t size_max;     /* of `rows` */
     struct buffer rows;
     size_t count;
 };
@@ -63,6 +67,11 @@ void sqlite_sort_deinit(struct sqlite_sort *sort);
 MUST_CHECK bool sqlite_table_has_row(struct sqlite_tables *tables, const struct target *target,
                                      const struct table_key *key, struct cell *cells,
                                      bool is_one_partition, bool *has_out, struct err *err);
+
+/* TABLE_WRITE_ROWS, with the cells of one row after the other. If it fails, it may leave the rows
+ * before the bad one, and sqlite3_changes counts those. */
+MUST_CHECK bool sqlite_table_write_rows(struct sqlite_tables *tables, const struct target *target,
+                                        const struct cell *cells, struct err *err);
 
 /* As sqlite_table_add, but at once. */
 MUST_CHECK bool sqlite_table_write(struct sqlite_tables *tables, const struct target *target,

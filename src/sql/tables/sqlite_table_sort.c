@@ -1,12 +1,22 @@
-/* Rows wait here, and are written in the order of their keys. Then a page of the key's index is
- * read and written once for all of them. In the records' order, each random key needs another.
+/* Rows wait here for one of two reasons:
  *
- * A row that can wait is copied. The copies are sorted and written when they fill `sort_bytes`, and
- * at the end of the run. They are also written before each row that can't wait.
+ *   - With the run's `sort_bytes`, they are written in the order of their keys. Then a page of the
+ *     key's index is read and written once for all of them. Otherwise each random key needs another.
+ *   - In a table without a key, one statement inserts several rows.
+ *
+ * A row that can wait is copied. The copies are written when they fill their memory, and at the end
+ * of the run. They are also written before each row that can't wait.
  *
  * The sort is stable, and rows with different keys don't depend on each other. So the tables end up
  * as in the records' order, except for their hidden rowids. */
 #include "sql/tables/sqlite_table_internal.h"
+
+enum {
+    UNSORTED_BYTES_MAX = 32 * 1024, /* stay in the processor's cache */
+    /* Without a sort, waiting pays only for so many records of each table. */
+    UNSORTED_RECORDS_MIN = 1024,
+    NARROW_COLUMNS_MAX = 64, /* a wider table gains little by TABLE_WRITE_ROWS */
+};
 
 /* A waiting row is this head and a cell for each column. Nothing is aligned. */
 struct row_head {
@@ -23,34 +33,41 @@ struct cell_head {
 /* ---- which rows can wait ---- */
 
 /* What lets rows with different keys depend on each other: a trigger; a second unique index, also a
- * partial one or the rowid; a collation; a function in a default, such as last_insert_rowid(). */
+ * partial one or the rowid; a collation; a function in a default, such as last_insert_rowid().
+ * And TABLE_WRITE_ROWS would override a conflict clause. */
 static const char IS_ORDER_FREE_SQL[] =
     "WITH i AS (SELECT * FROM pragma_index_list(?1) WHERE \"unique\") "
     "SELECT NOT EXISTS (SELECT 1 FROM "
     "  (SELECT * FROM sqlite_schema UNION ALL SELECT * FROM sqlite_temp_schema) "
     "  WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE) "
     "AND (SELECT count(*) FROM i WHERE origin <> 'pk') + "
-    "  EXISTS (SELECT 1 FROM pragma_table_info(?1) WHERE pk) = 1 "
+    "  EXISTS (SELECT 1 FROM pragma_table_info(?1) WHERE pk) <= 1 "
     "AND NOT EXISTS (SELECT 1 FROM pragma_table_info(?1) WHERE dflt_value LIKE '%(%') "
     "AND NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE tbl_name = ?1 COLLATE NOCASE "
-    "  AND (type = 'table' OR name IN (SELECT name FROM i)) AND sql LIKE '%COLLATE%')";
+    "  AND (type = 'table' OR name IN (SELECT name FROM i)) "
+    "  AND (sql LIKE '%COLLATE%' OR sql LIKE '%CONFLICT%'))";
 
 bool sqlite_sort_begin(struct sqlite_tables *tables, const struct batch_run *run, struct err *err)
 {
     const struct targets *targets = tables->targets;
+    const bool is_small = run->limit < UNSORTED_RECORDS_MIN * targets->count;
     bool ok = true;
 
     /* The search for bad records is faster if its later parts fail at their first bad record. */
-    if (run->sort_bytes == 0 || run->is_retry || run->first > 0) {
+    if ((run->sort_bytes == 0 && is_small) || run->is_retry || run->first > 0) {
         return true;
     }
     /* Asked for each run: people may add an index while the job runs. */
     tables->sort.is_order_free = mem_array(targets->count, sizeof(bool));
     for (size_t i = 0; ok && i < targets->count; i++) {
-        ok = ledger_ask_if(tables->sql->ledger, &tables->sort.is_order_free[i], err,
-                           IS_ORDER_FREE_SQL, targets->items[i]->name);
+        const struct target *target = targets->items[i];
+
+        ok = (run->sort_bytes == 0 && (target->def == NULL || target->def->key_count > 0)) ||
+             ledger_ask_if(tables->sql->ledger, &tables->sort.is_order_free[i], err,
+                           IS_ORDER_FREE_SQL, target->name);
     }
-    (void)buffer_room(&tables->sort.rows, (size_t)run->sort_bytes);
+    tables->sort.size_max = run->sort_bytes > 0 ? (size_t)run->sort_bytes : UNSORTED_BYTES_MAX;
+    (void)buffer_room(&tables->sort.rows, tables->sort.size_max);
     return ok;
 }
 
@@ -78,14 +95,20 @@ static bool cell_has_one_spelling(const struct cell *cell, const struct column *
                                         cell->text.at[strspn(cell->text.at, OF_NUMBERS)] != '\0'));
 }
 
+/* The key of each row that waits. */
+static const struct table_key *table_only_key(const struct table_def *def)
+{
+    return def->key_count > 0 ? def->keys : NULL;
+}
+
 /* The memory that the row takes while it waits; 0 = it can't wait. A row that may lack values
  * can't, since its write may refuse it. */
 static size_t row_waiting_size(const struct row *row, const struct table_def *def)
 {
     size_t size = sizeof(struct row_head);
 
-    if ((row->op != ROW_WRITE && row->op != ROW_DELETE) || row->key != def->keys ||
-        row->lacks_values) {
+    if ((row->op != ROW_WRITE && (row->op != ROW_DELETE || row->key == NULL)) ||
+        row->key != table_only_key(def) || row->lacks_values) {
         return 0;
     }
     for (size_t i = 0; i < def->count; i++) {
@@ -142,10 +165,10 @@ static int row_compare(const void *a, const void *b, void *arg)
     const char *first = *(const char *const *)a;
     const char *second = *(const char *const *)b;
     uint32_t target = head_unpack(&first).target;
-    const struct table_key *key = tables->targets->items[target]->def->keys;
+    const struct table_key *key = table_only_key(tables->targets->items[target]->def);
     int order = (int)target - (int)head_unpack(&second).target;
 
-    for (size_t i = 0, left = key->count; order == 0 && left > 0; i++) {
+    for (size_t i = 0, left = key != NULL ? key->count : 0; order == 0 && left > 0; i++) {
         struct bytes one = cell_unpack(&first).text;
         struct bytes other = cell_unpack(&second).text;
 
@@ -171,7 +194,9 @@ static const char **rows_sort(struct sqlite_tables *tables)
             (void)cell_unpack(&at);
         }
     }
-    qsort_r((void *)rows, tables->sort.count, sizeof(*rows), row_compare, tables);
+    if (tables->sql->run->sort_bytes > 0) {
+        qsort_r((void *)rows, tables->sort.count, sizeof(*rows), row_compare, tables);
+    }
     return rows;
 }
 
@@ -180,7 +205,7 @@ static bool row_write(struct sqlite_tables *tables, const char *at, struct err *
     const struct row_head head = head_unpack(&at);
     const struct target *target = tables->targets->items[head.target];
     struct row row = {.op = head.is_delete ? ROW_DELETE : ROW_WRITE,
-                      .key = target->def->keys,
+                      .key = table_only_key(target->def),
                       .cells = mem_array(target->def->count, sizeof(*row.cells)),
                       .may_have_new_key = head.may_have_new_key};
     bool ok;
@@ -195,18 +220,71 @@ static bool row_write(struct sqlite_tables *tables, const char *at, struct err *
     return ok;
 }
 
+/* True: TABLE_WRITE_ROWS can write the next rows. */
+static bool rows_share_statement(const struct sqlite_tables *tables, const char *const *rows)
+{
+    const uint32_t target = head_unpack(&(const char *){rows[0]}).target;
+    const struct table_def *def = tables->targets->items[target]->def;
+    bool can = def->key_count == 0 && def->count <= NARROW_COLUMNS_MAX;
+
+    for (size_t i = 0; can && i < def->count; i++) {
+        can =
+            def->columns[i].default_expr == NULL && def->columns[i].generation != GENERATED_STORED;
+    }
+    for (size_t row = 1; can && row < TABLE_ROWS_AT_ONCE; row++) {
+        can = head_unpack(&(const char *){rows[row]}).target == target;
+    }
+    return can;
+}
+
+/* `cells` has room for the rows. */
+static bool rows_write(struct sqlite_tables *tables, const char *const *rows, struct cell *cells,
+                       struct err *err)
+{
+    const struct target *target = NULL;
+    uint32_t records[TABLE_ROWS_AT_ONCE];
+
+    for (size_t row = 0, count = 0; row < TABLE_ROWS_AT_ONCE; row++) {
+        const char *at = rows[row];
+        const struct row_head head = head_unpack(&at);
+
+        records[row] = head.record;
+        target = tables->targets->items[head.target];
+        for (size_t i = 0; i < target->def->count; i++) {
+            cells[count++] = cell_unpack(&at);
+        }
+    }
+    if (sqlite_table_write_rows(tables, target, cells, err)) {
+        return true;
+    }
+    /* The search for the bad record begins with this guess. */
+    tables->sql->last =
+        &tables->sql->run->records
+             ->items[records[sqlite3_changes(tables->sql->ledger->db) % TABLE_ROWS_AT_ONCE]];
+    return false;
+}
+
 bool sqlite_tables_flush(struct sqlite_tables *tables, struct err *err)
 {
+    const size_t count = tables->sort.count;
+    struct cell *cells;
     const char **rows;
     bool ok = true;
 
-    if (tables->sort.count == 0) {
+    if (count == 0) {
         return true;
     }
     rows = rows_sort(tables);
-    for (size_t i = 0; ok && i < tables->sort.count; i++) {
-        ok = row_write(tables, rows[i], err);
+    cells = mem_array((size_t)TABLE_ROWS_AT_ONCE * NARROW_COLUMNS_MAX, sizeof(*cells));
+    for (size_t i = 0; ok && i < count;) {
+        if (i + TABLE_ROWS_AT_ONCE <= count && rows_share_statement(tables, &rows[i])) {
+            ok = rows_write(tables, &rows[i], cells, err);
+            i += TABLE_ROWS_AT_ONCE;
+        } else {
+            ok = row_write(tables, rows[i++], err);
+        }
     }
+    free(cells);
     free((void *)rows);
     buffer_reset(&tables->sort.rows);
     tables->sort.count = 0;
@@ -231,7 +309,7 @@ bool sqlite_table_add(struct sqlite_tables *tables, const struct target *target,
         return sqlite_tables_flush(tables, err) &&
                sqlite_table_write(tables, target, input, row, is_one_partition, err);
     }
-    if (sort->rows.size + size > (size_t)run->sort_bytes && !sqlite_tables_flush(tables, err)) {
+    if (sort->rows.size + size > sort->size_max && !sqlite_tables_flush(tables, err)) {
         return false;
     }
     buffer_put(&sort->rows, &head, sizeof(head));

@@ -5,7 +5,9 @@
  *     ?1 … ?N         the cells
  *     ?N+1            a letter for each cell: v a value or NULL, d the default, k unchanged
  *     ?N+2 … ?2N+1    the new key of a row that moves
- *     ?2N+2, ?2N+3    in a retry: has this run written the row with the key? With the new key? */
+ *     ?2N+2, ?2N+3    in a retry: has this run written the row with the key? With the new key?
+ *
+ * TABLE_WRITE_ROWS has only cells: ?N+1 … ?2N are those of its second row. */
 #include "sql/tables/sqlite_table_internal.h"
 
 #include "base/strbuf.h"
@@ -123,6 +125,17 @@ static void statement_write(struct buffer *text, const struct sqlite_writer *wri
     free(condition);
 }
 
+/* OR FAIL spares SQLite a copy of each page that the statement changes. */
+static void statement_write_rows(struct buffer *text, const struct table_def *def,
+                                 const struct lists *lists)
+{
+    strbuf_add(text, "INSERT OR FAIL INTO %s (%s) VALUES (?", def->name, lists->names.at);
+    for (size_t at = 1; at < TABLE_ROWS_AT_ONCE * def->count; at++) {
+        strbuf_add(text, "%s", at % def->count == 0 ? "), (?" : ", ?");
+    }
+    strbuf_add(text, ")");
+}
+
 /* With the column kafka_deleted, a delete is a soft delete: an UPDATE. */
 static void statement_delete(struct buffer *text, const struct sqlite_writer *writer,
                              const struct lists *lists, const struct version_guard *guard,
@@ -202,6 +215,9 @@ char *sqlite_statement_text(const struct sqlite_writer *writer, enum table_state
     switch (which) {
     case TABLE_WRITE:
         statement_write(&text, writer, &lists, &guard);
+        break;
+    case TABLE_WRITE_ROWS:
+        statement_write_rows(&text, def, &lists);
         break;
     case TABLE_UPDATE:
         strbuf_add(&text, "UPDATE %s AS t SET %s WHERE %s", def->name, lists.updates.at,

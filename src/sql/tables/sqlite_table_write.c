@@ -217,6 +217,22 @@ static bool writer_run(const struct sqlite_writer *writer, enum table_statement 
     return true;
 }
 
+bool sqlite_table_write_rows(struct sqlite_tables *tables, const struct target *target,
+                             const struct cell *cells, struct err *err)
+{
+    const struct table_def *def = target->def;
+    const struct sqlite_writer writer = writer_begin(tables, target, &(struct row){0}, false);
+    struct user_statement statement = {.prepared = writer_statement(&writer, TABLE_WRITE_ROWS, err),
+                                       .changes_tables = true};
+
+    for (int row = 0, at = 0; statement.prepared != NULL && row < TABLE_ROWS_AT_ONCE; row++) {
+        for (size_t i = 0; i < def->count; i++, at++) {
+            bind_cell(statement.prepared, at + 1, def, &def->columns[i], &cells[at]);
+        }
+    }
+    return statement.prepared != NULL && user_sql_step(writer.sql, &statement, err);
+}
+
 /* `sizes`: TABLE_EXISTS, at a row. */
 static bool value_has_toast_size(sqlite3_stmt *sizes, int column, int count)
 {
