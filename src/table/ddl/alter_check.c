@@ -199,7 +199,6 @@ static bool alter_check_rounding(struct alter *alter, const struct table_def *de
         column->kind == COLUMN_TIME && (kind == FIELD_TIMESTAMP || kind == FIELD_INSTANT);
     char *wider;
     char *statement;
-    char *why;
 
     if (kind == FIELD_ANY) {
         return true;
@@ -209,11 +208,10 @@ static bool alter_check_rounding(struct alter *alter, const struct table_def *de
     }
     wider = def->dialect->type_for(&(struct ddl_column){.kind = kind, .is_list = column->is_list});
     statement = def->dialect->retype(def, column, wider);
-    why = mem_print("the column, a %s, would round or cut the source's value. Run: %s%s%s",
-                    column->type, statement, needs_day ? " USING date 'epoch' + " : "",
-                    needs_day ? column->sql_name : "");
-    row_refuse(row, column->name, why);
-    free(why);
+    row_refuse(row, column->name,
+               "the column, a %s, would round or cut the source's value. Run: %s%s%s", column->type,
+               statement, needs_day ? " USING date 'epoch' + " : "",
+               needs_day ? column->sql_name : "");
     free(statement);
     free(wider);
     return false;
@@ -382,7 +380,6 @@ static struct alteration key_alteration(const struct table_def *def, const struc
 {
     yyjson_obj_iter names = yyjson_obj_iter_with(change->key.json);
     struct alteration item = {.is_migration = true};
-    char *constraint = strbuf_quote(def->postgres.primary_name, '"');
     struct buffer list = {0};
 
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
@@ -392,12 +389,11 @@ static struct alteration key_alteration(const struct table_def *def, const struc
         strbuf_list(&list, ", ", "%s", column->sql_name);
         strlist_add(&item.key, mem_text(column->name));
     }
-    item.statement =
-        mem_print("ALTER TABLE %s DROP CONSTRAINT %s, ADD CONSTRAINT %s PRIMARY KEY (%s)%s",
-                  def->postgres.primary_table, constraint, constraint, strbuf_text(&list),
-                  def->keys[0].is_deferrable ? " DEFERRABLE" : "");
+    item.statement = mem_print(
+        "ALTER TABLE %s DROP CONSTRAINT %s, ADD CONSTRAINT %s PRIMARY KEY (%s)%s",
+        def->postgres.primary_table, def->postgres.primary_name, def->postgres.primary_name,
+        strbuf_text(&list), def->keys[0].is_deferrable ? " DEFERRABLE" : "");
     buffer_deinit(&list);
-    free(constraint);
     return item;
 }
 

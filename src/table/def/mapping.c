@@ -7,6 +7,8 @@
 #include "config/config_match.h"
 #include "formats/field_type.h"
 
+#include <stdarg.h>
+#include <stdio.h>
 #include <string.h>
 #include <strings.h>
 
@@ -17,13 +19,25 @@ bool mapping_is_set(const struct table_settings *settings)
            (settings->type_list != NULL && strchr(settings->type_list, ':') != NULL);
 }
 
-char *mapping_advice(const char *name, const char *old, size_t old_max, const char *entries)
+struct mapping_advice mapping_advice(const char *name, const char *old, size_t old_max,
+                                     const char *format, ...)
 {
+    struct mapping_advice advice;
+    size_t size;
+    va_list args;
+
     if (old == NULL) {
-        return mem_print("set: output.table.%s = %s", name, entries);
+        snprintf(advice.text, sizeof(advice.text), "set: output.table.%s = ", name);
+    } else if (strlen(old) <= old_max) {
+        snprintf(advice.text, sizeof(advice.text), "set: output.table.%s = %s, ", name, old);
+    } else {
+        snprintf(advice.text, sizeof(advice.text), "add to output.table.%s: ", name);
     }
-    return strlen(old) > old_max ? mem_print("add to output.table.%s: %s", name, entries)
-                                 : mem_print("set: output.table.%s = %s, %s", name, old, entries);
+    size = strlen(advice.text);
+    va_start(args, format);
+    vsnprintf(advice.text + size, sizeof(advice.text) - size, format, args);
+    va_end(args);
+    return advice;
 }
 
 /* ---- names ---- */

@@ -50,9 +50,15 @@ struct strlist mapping_key_fields(const struct mapping_scope *scope);
  * name of the field's column. Of two entries for one field, the later one wins. */
 void mapping_types(const struct mapping_scope *scope, struct field_type *types_out);
 
-/* The end of a message: "set: output.table.NAME = OLD, ENTRIES". `old` may be NULL. If it has more
- * than `old_max` bytes, the text asks to add the entries: a cut line would drop some. */
-char *mapping_advice(const char *name, const char *old, size_t old_max, const char *entries);
+struct mapping_advice {
+    char text[ERR_TEXT_MAX];
+};
+
+/* The end of a message: "set: output.table.NAME = OLD, ENTRIES". The format gives the entries.
+ * `old` may be NULL. If it has more than `old_max` bytes, the text asks to add the entries: a cut
+ * line would drop some. Like advice_command's, the text lives until the end of its statement. */
+struct mapping_advice mapping_advice(const char *name, const char *old, size_t old_max,
+                                     const char *format, ...) __attribute__((format(printf, 4, 5)));
 
 /* ---- `list` is one of the four in config->table, and may be NULL ---- */
 

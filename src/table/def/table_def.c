@@ -123,6 +123,7 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
     yyjson_arr_iter columns = yyjson_arr_iter_with(yyjson_obj_get(root, "columns"));
     yyjson_arr_iter keys = yyjson_arr_iter_with(yyjson_obj_get(root, "keys"));
     const char *root_name = member_text(root, "root");
+    const char *primary_name = member_text(root, "primary");
     const char *primary_table = member_text(root, "primary_table");
 
     def->name = member_text(root, "name");
@@ -136,7 +137,7 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
     def->postgres.shows_xmin = member_is_true(root, "xmin");
     def->postgres.is_utc = member_is_true(root, "utc");
     def->postgres.id = yyjson_get_sint(yyjson_obj_get(root, "id"));
-    def->postgres.primary_name = member_text(root, "primary");
+    def->postgres.primary_name = primary_name != NULL ? strbuf_quote(primary_name, '"') : NULL;
     def->postgres.primary_table = primary_table != NULL ? primary_table : def->name;
     def->postgres.parents = yyjson_obj_get(root, "parents");
     def->postgres.cascades = yyjson_obj_get(root, "cascades");
@@ -212,6 +213,7 @@ void table_def_free(struct table_def *def)
     table_def_forget_usual(def);
     free(def->columns);
     free(def->keys);
+    free(def->postgres.primary_name);
     free(def->cache.source_key.columns);
     yyjson_doc_free(def->doc);
     free(def->text);

@@ -144,7 +144,7 @@ struct table_in_postgres {
     const char *limited;  /* commands that row security limits, as in pg_policy.polcmd; or NULL */
     size_t dropped_count; /* dropped columns, which still count for the limit of columns */
     int64_t id;
-    const char *primary_name;    /* of the primary key's constraint; NULL = unknown */
+    char *primary_name;          /* of the primary key's constraint, in quotes; NULL = unknown */
     const char *primary_table;   /* has that constraint: a partition may have its parent's */
     struct yyjson_val *parents;  /* ids of the tables that its foreign keys point to */
     struct yyjson_val *cascades; /* … of those among them whose deletes change its rows */

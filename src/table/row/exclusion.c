@@ -414,12 +414,10 @@ bool exclusion_check(struct field_map *map, const struct change *change,
     }
     if (has_paths && (cutting_try(map, change->row.json).is_unreadable ||
                       cutting_try(map, change->before.json).is_unreadable)) {
-        row_refuse(row, "value", "a path of output.table.exclude leads into invalid JSON");
-        return false;
+        return row_refuse(row, "value", "a path of output.table.exclude leads into invalid JSON");
     }
     if (map->may_exclude && key_is_damaged(&change->key) && field_map_takes_key(map)) {
-        row_refuse(row, "key", "invalid JSON, which may have an excluded field");
-        return false;
+        return row_refuse(row, "key", "invalid JSON, which may have an excluded field");
     }
     return exclusion_check_renames(map, change, source, row);
 }

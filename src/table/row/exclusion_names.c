@@ -161,17 +161,15 @@ static bool row_refuse_field(struct row *row, struct field_map *map, char *doubt
                              const char *rest)
 {
     const struct table_settings *settings = &map->config->table;
-    char *entry = mem_print("%s.%s%s", map->scope.topic, field, rest);
-    char *pair = mem_print("%s.%s:%s", map->scope.topic, field, field_map_column_name(map, field));
-    char *rename = mapping_advice("rename", settings->rename, ROW_FAULT_SIZE / 5, pair);
-    char *exclude = mapping_advice("exclude", settings->exclude, ROW_FAULT_SIZE / 5, entry);
+    const char *topic = map->scope.topic;
+    const struct mapping_advice rename =
+        mapping_advice("rename", settings->rename, ROW_FAULT_SIZE / 5, "%s.%s:%s", topic, field,
+                       field_map_column_name(map, field));
+    const struct mapping_advice exclude = mapping_advice(
+        "exclude", settings->exclude, ROW_FAULT_SIZE / 5, "%s.%s%s", topic, field, rest);
 
-    row_refuse_table(row, "%s. If the table may have that field, %s. Otherwise %s", doubt, rename,
-                     exclude);
-    free(exclude);
-    free(rename);
-    free(pair);
-    free(entry);
+    row_refuse_table(row, "%s. If the table may have that field, %s. Otherwise %s", doubt,
+                     rename.text, exclude.text);
     free(doubt);
     return false;
 }

@@ -211,10 +211,7 @@ static bool field_map_refuse_key(const struct field_map *map, struct err *err)
     } else if (advice.size == 0) {
         strbuf_add(&advice, "run: ALTER TABLE %s", def->postgres.primary_table);
         if (def->postgres.primary_name != NULL) {
-            char *constraint = strbuf_quote(def->postgres.primary_name, '"');
-
-            strbuf_add(&advice, " DROP CONSTRAINT %s,", constraint);
-            free(constraint);
+            strbuf_add(&advice, " DROP CONSTRAINT %s,", def->postgres.primary_name);
         }
         strbuf_add(&advice, " ADD PRIMARY KEY (%s)", strbuf_text(&columns));
     }
@@ -423,18 +420,17 @@ static bool field_map_refuse_mixing(const struct field_map *map, const struct ma
 {
     const struct mapped_field *rival = field_map_rival(map, field, NULL);
     struct buffer line = {0};
-    char *advice;
 
     if (rival != NULL && !rival->is_in_rename) {
         strbuf_list(&line, ", ", "%s:%s", rival->name, rival->column_name);
     }
     strbuf_list(&line, ", ", "%s:%s", field->name, field->column_name);
-    advice = mapping_advice("rename", map->config->table.rename, ERR_TEXT_MAX / 2, line.at);
-    err_set(err, ERR_DECISION, 0,
-            "%s: the mapping mixes the field %.100s with another one in the column %s. Rename it "
-            "to another column, or if both mean the same, %s",
-            map->def->name, field->name, field->column_name, advice);
-    free(advice);
+    err_set(
+        err, ERR_DECISION, 0,
+        "%s: the mapping mixes the field %.100s with another one in the column %s. Rename it "
+        "to another column, or if both mean the same, %s",
+        map->def->name, field->name, field->column_name,
+        mapping_advice("rename", map->config->table.rename, ERR_TEXT_MAX / 2, "%s", line.at).text);
     buffer_deinit(&line);
     return err_about(err, map->scope.topic);
 }

@@ -40,10 +40,17 @@ void row_deinit(struct row *row)
 
 enum { SUBJECT_SHOWN = 64 }; /* bytes: any name of PostgreSQL fits */
 
-void row_refuse(struct row *row, const char *subject, const char *why)
+bool row_refuse(struct row *row, const char *subject, const char *format, ...)
 {
-    snprintf(row->fault, ROW_FAULT_SIZE, "%.*s: %s", err_fit(subject, SUBJECT_SHOWN), subject, why);
+    const int size =
+        snprintf(row->fault, ROW_FAULT_SIZE, "%.*s: ", err_fit(subject, SUBJECT_SHOWN), subject);
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(row->fault + size, (size_t)(ROW_FAULT_SIZE - size), format, args);
+    va_end(args);
     row->is_table_fault = false;
+    return false;
 }
 
 bool row_refuse_table(struct row *row, const char *format, ...)
@@ -69,12 +76,6 @@ bool row_refuse_schema_id(struct row *row, const struct change_part *part, const
     return true;
 }
 
-bool row_builder_refuse(struct row_builder *builder, const char *subject, const char *why)
-{
-    row_refuse(builder->row, subject, why);
-    return false;
-}
-
 bool row_builder_refuse_part(struct row_builder *builder, const struct change_part *part,
                              const char *name)
 {
@@ -82,7 +83,7 @@ bool row_builder_refuse_part(struct row_builder *builder, const struct change_pa
     bool is_json;
 
     if (change_part_is_null(part)) {
-        return row_builder_refuse(builder, name, "missing");
+        return row_refuse(builder->row, name, "missing");
     }
     if (row_refuse_schema_id(builder->row, part, name)) {
         return false;
@@ -90,7 +91,7 @@ bool row_builder_refuse_part(struct row_builder *builder, const struct change_pa
     doc = change_json_read(part->text);
     is_json = doc != NULL || part->json != NULL;
     yyjson_doc_free(doc);
-    return row_builder_refuse(builder, name, is_json ? "no JSON object" : "not JSON");
+    return row_refuse(builder->row, name, is_json ? "no JSON object" : "not JSON");
 }
 
 /* ---- what happens to the row ---- */
@@ -210,19 +211,19 @@ static bool make_truncation(struct row_builder *builder)
     builder->row->op = ROW_TRUNCATE;
     builder->row->key = NULL;
     if (!builder->source->is_one_partition) {
-        return row_builder_refuse(
-            builder, "truncate",
+        return row_refuse(
+            builder->row, "truncate",
             "several partitions fill the table, so which records come before it "
             "isn't known. Later rows may be there already: fill the table again. With a "
             "PostgreSQL source, you can use repair --delete");
     }
     if (row_builder_has_several_sources(builder)) {
-        return row_builder_refuse(builder, "truncate",
-                                  "several source tables fill the table, and only one of them was "
-                                  "emptied. Delete that one's rows yourself");
+        return row_refuse(builder->row, "truncate",
+                          "several source tables fill the table, and only one of them was "
+                          "emptied. Delete that one's rows yourself");
     }
     if (row_builder_may_hit_newer(builder)) {
-        return row_builder_refuse(builder, "truncate", ROW_NO_AGE);
+        return row_refuse(builder->row, "truncate", ROW_NO_AGE);
     }
     return row_builder_fill_deletion(builder, builder->row->cells);
 }
@@ -294,7 +295,7 @@ static bool make_tombstone_without_row(struct row_builder *builder)
         return true;
     }
     if (change_part_is_null(&builder->change->key)) {
-        return row_builder_refuse(builder, "key", "missing");
+        return row_refuse(builder->row, "key", "missing");
     }
     return row_refuse_table(builder->row,
                             "%s: a tombstone's key has only a part of the table's key, so it can "
@@ -386,8 +387,8 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
         return make_ignored(&builder);
     }
     if (builder.twice != NULL) {
-        return row_builder_refuse(
-            &builder, builder.twice->name,
+        return row_refuse(
+            row, builder.twice->name,
             "the field comes twice, with different values. A column kafka_value keeps both");
     }
     if (change->event == NULL && !(def->form & FORM_KEEPS_ENVELOPE) &&
@@ -423,7 +424,7 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
     /* A version column protects newer rows from retries, but a delete has no version. */
     if (row->op > ROW_WRITE && source->settings->version != NULL &&
         row_builder_may_hit_newer(&builder)) {
-        return row_builder_refuse(&builder, "delete", ROW_NO_AGE);
+        return row_refuse(row, "delete", ROW_NO_AGE);
     }
     return true;
 }

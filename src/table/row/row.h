@@ -106,8 +106,9 @@ bool row_match_usual(struct row *row, const struct table_def *def, const struct 
 const struct table_key *row_usual_key(const struct table_def *def,
                                       const struct table_settings *settings);
 
-/* Fills `fault` with "SUBJECT: WHY". */
-void row_refuse(struct row *row, const char *subject, const char *why);
+/* Fills `fault` with "SUBJECT: WHY", and returns false. */
+bool row_refuse(struct row *row, const char *subject, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
 
 /* Fills `fault`, and returns false. The table or a setting is at fault, and not this record. So
  * on.bad.record doesn't apply: the topic waits until a person has pasted what the text names. */

@@ -210,7 +210,7 @@ static bool appending_fill_field(struct appending *appending, struct cell *cell,
         cell->kind = column->is_required ? CELL_DEFAULT : CELL_NULL;
     }
     return cell_has_value(cell) || !column->is_required || column->default_expr != NULL ||
-           row_builder_refuse(builder, column->name, "NOT NULL, and no field fits it");
+           row_refuse(builder->row, column->name, "NOT NULL, and no field fits it");
 }
 
 /* output.table.include leaves `op` alone: without it, a delete looks like an insert. */

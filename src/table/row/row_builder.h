@@ -27,9 +27,6 @@ struct row_builder {
 /* Makes room for so many columns. */
 void row_reserve(struct row *row, size_t count);
 
-/* Fills row->fault with "SUBJECT: WHY". Returns false. */
-bool row_builder_refuse(struct row_builder *builder, const char *subject, const char *why);
-
 /* Refuses a key or a value that isn't a JSON object. `name`: "key" or "value". */
 bool row_builder_refuse_part(struct row_builder *builder, const struct change_part *part,
                              const char *name);

@@ -220,8 +220,8 @@ bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
         }
         text = exclusion_write_value(builder->def->map, change, &cell->room);
         if (text.size < 0) {
-            return row_builder_refuse(builder, "value",
-                                      "no JSON object, so kafka_raw might get the excluded fields");
+            return row_refuse(builder->row, "value",
+                              "no JSON object, so kafka_raw might get the excluded fields");
         }
         break;
     case FROM_SCHEMA:
@@ -244,13 +244,13 @@ bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
                                     column->default_expr == NULL && builder->row->op == ROW_WRITE);
 
         cell->kind = CELL_DEFAULT;
-        return !is_needed || row_builder_refuse(builder, name, "missing");
+        return !is_needed || row_refuse(builder->row, name, "missing");
     }
     fault = cell_fill_text(cell, builder->def, column, in_key, text);
     if (!builder->def->dialect->is_ledger && column->kind == COLUMN_BYTES) {
         cell->kind = CELL_BYTES;
     }
-    return fault == NULL || row_builder_refuse(builder, name, fault);
+    return fault == NULL || row_refuse(builder->row, name, "%s", fault);
 }
 
 /* True: output.table.key says that the table is a copy of a source table. */
@@ -305,7 +305,6 @@ static bool row_builder_fill_null(struct row_builder *builder, struct cell *cell
 {
     const struct change *change = builder->change;
     const struct table_def *def = builder->def;
-    char *why;
 
     cell->kind = CELL_NULL;
     cell->may_be_unchanged_toast = builder->source->settings->upsert != TABLE_UPSERT_IGNORE &&
@@ -318,19 +317,18 @@ static bool row_builder_fill_null(struct row_builder *builder, struct cell *cell
         return true;
     }
     if (def->dialect->is_ledger) {
-        return row_builder_refuse(builder, column->name,
-                                  "null in the source, and the column is NOT NULL. Remove NOT NULL "
-                                  "from the table's CREATE TABLE");
+        return row_refuse(builder->row, column->name,
+                          "null in the source, and the column is NOT NULL. Remove NOT NULL "
+                          "from the table's CREATE TABLE");
     }
     if (builder->source->may_alter && change->row.type != NULL) {
         return true;
     }
-    why = mem_print("null in the source, and the column is NOT NULL. Run: ALTER TABLE %s ALTER %s "
-                    "DROP NOT NULL",
-                    def->root_name, column->sql_name);
-    row_refuse(builder->row, column->name, why);
-    free(why);
-    return false;
+    return row_refuse(
+        builder->row, column->name,
+        "null in the source, and the column is NOT NULL. Run: ALTER TABLE %s ALTER %s "
+        "DROP NOT NULL",
+        def->root_name, column->sql_name);
 }
 
 /* False for a default such as now() or nextval(…). Its first word decides. */
@@ -388,9 +386,8 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
         field.json = change_envelope_member(builder->change, column->name);
         if (field.json != NULL && builder->def->map != NULL && builder->def->map->may_exclude &&
             strcmp(column->name, "payload") == 0) {
-            return row_builder_refuse(
-                builder, column->name,
-                "this column would get the excluded fields, too: drop or rename it");
+            return row_refuse(builder->row, column->name,
+                              "this column would get the excluded fields, too: drop or rename it");
         }
         if (field.json != NULL &&
             !exclusion_check_member(builder->def, column->name, builder->row)) {
@@ -411,23 +408,23 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
                                 fault);
     }
     if (fault != NULL) {
-        return row_builder_refuse(builder, column->name, fault);
+        return row_refuse(builder->row, column->name, "%s", fault);
     }
     if (cell_has_value(cell)) {
         return true;
     }
     if (cell->kind == CELL_UNAVAILABLE && row_builder_lacks_old_row(builder)) {
-        return row_builder_refuse(builder, column->name, ROW_NO_OLD_VALUE);
+        return row_refuse(builder->row, column->name, ROW_NO_OLD_VALUE);
     }
     builder->row->lacks_values |= cell->kind == CELL_UNAVAILABLE;
     if (is_version) {
-        return row_builder_refuse(builder, column->name, "missing, and it is output.table.version");
+        return row_refuse(builder->row, column->name, "missing, and it is output.table.version");
     }
     /* NOT NULL. PostgreSQL checks that itself. */
     if (!builder->def->dialect->checks_values && column->is_required &&
         column->default_expr == NULL && !cell_keeps_old_value(cell)) {
-        return row_builder_refuse(
-            builder, builder->change->row.json == NULL ? "value" : column->name, "missing");
+        return row_refuse(builder->row, builder->change->row.json == NULL ? "value" : column->name,
+                          "missing");
     }
     return true;
 }
@@ -513,15 +510,15 @@ bool row_builder_fill_before(struct row_builder *builder, struct cell *cells)
             fault = cell_fill(&cells[i], &builder->rules, column, false, field);
         }
         if (fault != NULL) {
-            return row_builder_refuse(builder, column->name, fault);
+            return row_refuse(builder->row, column->name, "%s", fault);
         }
         cells[i].kind = cells[i].kind == CELL_UNAVAILABLE ? CELL_KEPT : cells[i].kind;
         has_value |= cells[i].kind != CELL_KEPT;
     }
     if (!has_value) {
-        return row_builder_refuse(builder, "before",
-                                  "missing, and the record has no key: the source's table needs a "
-                                  "primary key, or " CELL_WHOLE_ROWS);
+        return row_refuse(builder->row, "before",
+                          "missing, and the record has no key: the source's table needs a "
+                          "primary key, or " CELL_WHOLE_ROWS);
     }
     return row_builder_fill_kafka_columns(builder, cells);
 }

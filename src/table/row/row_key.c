@@ -187,7 +187,7 @@ static bool refuse_surplus_field(struct row_builder *builder, const char *field)
     struct buffer fields = {0};
     struct buffer line = {0};
     bool is_wider = true; /* the record's key still has the table's */
-    char *advice;
+    struct mapping_advice advice;
 
     for (size_t i = 0; i < key->count; i++) {
         const struct column *column = &def->columns[key->columns[i]];
@@ -199,21 +199,18 @@ static bool refuse_surplus_field(struct row_builder *builder, const char *field)
                     name != NULL ? change_json_name(name) : column->name);
     }
     if (is_wider && added != NULL && key->is_primary && def->postgres.primary_name != NULL) {
-        char *constraint = strbuf_quote(def->postgres.primary_name, '"');
-
-        strbuf_add(&line,
-                   ". Otherwise run: ALTER TABLE %s DROP CONSTRAINT %s, ADD PRIMARY KEY (%s, %s)",
-                   def->postgres.primary_table, constraint, columns.at, added->sql_name);
-        free(constraint);
+        strbuf_add(
+            &line, ". Otherwise run: ALTER TABLE %s DROP CONSTRAINT %s, ADD PRIMARY KEY (%s, %s)",
+            def->postgres.primary_table, def->postgres.primary_name, columns.at, added->sql_name);
     }
     advice = mapping_advice("key.fields", builder->source->settings->key_fields, ROW_FAULT_SIZE / 8,
-                            strbuf_text(&fields));
+                            "%s", strbuf_text(&fields));
     row_refuse_table(builder->row,
                      "%s: a record's key has the field %.63s, which the table's key lacks, so "
                      "different keys would share one row. %s. If they shall share it, set "
                      "output.table.key = key, and %s%s",
-                     def->name, field, surplus_advice(builder, field), advice, strbuf_text(&line));
-    free(advice);
+                     def->name, field, surplus_advice(builder, field), advice.text,
+                     strbuf_text(&line));
     buffer_deinit(&columns);
     buffer_deinit(&fields);
     buffer_deinit(&line);
@@ -251,12 +248,9 @@ static bool check_surplus_field(struct row_builder *builder)
     if (builder->change->is_debezium && source != NULL && source->connector != NULL &&
         (!strlist_has(&source->key, surplus) ||
          (!is_auto && (field == NULL || !field->has_joined_key)))) {
-        char *why = mem_print("a field of the record's key that the table's key lacks. %s",
-                              surplus_advice(builder, surplus));
-
-        row_refuse(builder->row, surplus, why);
-        free(why);
-        return false;
+        return row_refuse(builder->row, surplus,
+                          "a field of the record's key that the table's key lacks. %s",
+                          surplus_advice(builder, surplus));
     }
     return refuse_surplus_field(builder, surplus);
 }

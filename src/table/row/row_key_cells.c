@@ -113,7 +113,7 @@ static bool refuse_missing(struct row_builder *builder, const struct change_part
     if (builder->finding == FIND_BY_KEY && !yyjson_is_obj(key->json)) {
         return row_builder_refuse_part(builder, key, "key");
     }
-    return row_builder_refuse(builder, column->name, "missing");
+    return row_refuse(builder->row, column->name, "missing");
 }
 
 /* The event is right, so it isn't set aside. */
@@ -125,16 +125,13 @@ static bool refuse_null_in_primary(struct row_builder *builder, const struct col
     struct buffer line = {0};
 
     if (def->postgres.primary_name != NULL) {
-        char *constraint = strbuf_quote(def->postgres.primary_name, '"');
-
         strbuf_add(&line, ". Run: ALTER TABLE %s DROP CONSTRAINT %s", def->postgres.primary_table,
-                   constraint);
+                   def->postgres.primary_name);
         for (size_t i = 0; i < key->count; i++) {
             strbuf_list(&columns, ", ", "%s", def->columns[key->columns[i]].sql_name);
             strbuf_add(&line, ", ALTER %s DROP NOT NULL", def->columns[key->columns[i]].sql_name);
         }
         strbuf_add(&line, ", ADD UNIQUE (%s)", columns.at);
-        free(constraint);
     }
     row_refuse_table(builder->row,
                      "%s: the source's key allows NULL in %s. So the table needs a unique index in "
@@ -165,8 +162,8 @@ static bool fill_key_column(struct row_builder *builder, struct cell *cell, stru
             return refuse_null_in_primary(builder, column);
         }
         if (is_only) {
-            return row_builder_refuse(builder, column->name,
-                                      "null in the record's key, so it identifies no row");
+            return row_refuse(builder->row, column->name,
+                              "null in the record's key, so it identifies no row");
         }
     }
     if ((field.json != NULL || is_only) && !check_key_agrees(builder, column, field.json)) {
@@ -188,7 +185,7 @@ static bool fill_key_column(struct row_builder *builder, struct cell *cell, stru
         return refuse_missing(builder, key, column);
     }
     if (fault != NULL) {
-        return row_builder_refuse(builder, is_only ? "key" : column->name, fault);
+        return row_refuse(builder->row, is_only ? "key" : column->name, "%s", fault);
     }
     /* In a column of SQLite without a type, 7 and {"id":7} must be the same key. */
     if (builder->row->key->count == 1 && def->dialect->is_ledger &&

@@ -70,14 +70,12 @@ void row_builder_mark_toast_in_before(struct row_builder *builder)
 
 void row_refuse_erasing(struct row *row, const char *column)
 {
-    char *why = mem_print(
+    row_refuse(
+        row, column,
         "a null would erase a large value. Debezium also sends null for such a value if it is "
         "unchanged. If the source has NULL now, set the copy's value to NULL. Otherwise set "
         "REPLICA IDENTITY FULL in the source, skip this event, and run: %s",
         advice_command("repair").text);
-
-    row_refuse(row, column, why);
-    free(why);
 }
 
 /* ---- a key that is wider than the source's ---- */
@@ -210,16 +208,16 @@ static bool builder_refuse_old_key(struct row_builder *builder, const struct col
 {
     if (column->is_partition_key && builder->finding == FIND_BY_KEY &&
         builder->row->key != field_map_key(builder->def)) {
-        return row_builder_refuse(builder, column->name,
-                                  builder->source->settings->key == TABLE_KEY_AUTO
-                                      ? UNKNOWN_PARTITION "output.table.key = key"
-                                      : UNKNOWN_PARTITION "output.table.partitioned.key = record");
+        return row_refuse(builder->row, column->name,
+                          builder->source->settings->key == TABLE_KEY_AUTO
+                              ? UNKNOWN_PARTITION "output.table.key = key"
+                              : UNKNOWN_PARTITION "output.table.partitioned.key = record");
     }
-    return row_builder_refuse(builder, column->name,
-                              "a column of the table's key that the record's key lacks, and the "
-                              "event doesn't tell its old value. Give the table the primary key "
-                              "that its source has now. For later events, REPLICA IDENTITY FULL in "
-                              "the source helps, too");
+    return row_refuse(builder->row, column->name,
+                      "a column of the table's key that the record's key lacks, and the "
+                      "event doesn't tell its old value. Give the table the primary key "
+                      "that its source has now. For later events, REPLICA IDENTITY FULL in "
+                      "the source helps, too");
 }
 
 bool row_builder_check_key(struct row_builder *builder)

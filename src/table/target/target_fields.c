@@ -55,6 +55,18 @@ static char *entry_of_field(const struct targets *targets, const struct change *
     return entry;
 }
 
+/* The line that adds the field to the setting `name`, which has `list` so far. */
+static struct mapping_advice advice_of_field(const struct targets *targets,
+                                             const struct change *change, const char *name,
+                                             const char *list, const char *field)
+{
+    char *entry = entry_of_field(targets, change, field);
+    const struct mapping_advice line = mapping_advice(name, list, ROW_FAULT_SIZE / 4, "%s", entry);
+
+    free(entry);
+    return line;
+}
+
 /* False: no entry of a list can name this field. */
 static bool name_fits_entry(yyjson_val *name)
 {
@@ -144,22 +156,16 @@ static bool target_check_included(const struct targets *targets, const struct ta
         if (def->columns[i].source == FROM_FIELD && !field_map_spares(def, i)) {
             const struct column *column = &def->columns[i];
             yyjson_val *name = row_part_name(def, &change->key, column);
-            char *entry;
-            char *line;
+            struct mapping_advice line;
 
             name = name != NULL ? name : row_part_name(def, &change->row, column);
-            entry = entry_of_field(targets, change,
+            line = advice_of_field(targets, change, "include", targets->config->table.include,
                                    name != NULL ? change_json_name(name) : column->name);
-            line = mapping_advice("include", targets->config->table.include, ROW_FAULT_SIZE / 4,
-                                  entry);
-            row_refuse_table(row,
-                             "output.table.include names no column of %s, so that table would get "
-                             "only its key. Add its fields as TABLE.FIELD. If the key is enough, "
-                             "%s",
-                             def->name, line);
-            free(line);
-            free(entry);
-            return false;
+            return row_refuse_table(
+                row,
+                "output.table.include names no column of %s, so that table would get "
+                "only its key. Add its fields as TABLE.FIELD. If the key is enough, %s",
+                def->name, line.text);
         }
     }
     return true;
@@ -170,23 +176,17 @@ static bool target_check_schema_field(const struct targets *targets, const struc
                                       struct change *change, struct row *row)
 {
     const struct table_settings *settings = &targets->config->table;
-    char *entry;
-    char *line;
 
     if (table_takes_member(def, settings, change, "schema") ||
         field_map_excludes(def->map, "schema")) {
         return true;
     }
-    entry = entry_of_field(targets, change, "schema");
-    line = mapping_advice("exclude", settings->exclude, ROW_FAULT_SIZE / 4, entry);
-    row_refuse_table(row,
-                     "%s has no column for the field schema: of a value with only schema and "
-                     "payload, the payload is the row. To keep the whole value, add a column "
-                     "kafka_value. To leave the field out, %s",
-                     def->name, line);
-    free(line);
-    free(entry);
-    return false;
+    return row_refuse_table(
+        row,
+        "%s has no column for the field schema: of a value with only schema and "
+        "payload, the payload is the row. To keep the whole value, add a column "
+        "kafka_value. To leave the field out, %s",
+        def->name, advice_of_field(targets, change, "exclude", settings->exclude, "schema").text);
 }
 
 bool target_fields_note(const struct targets *targets, struct target *target, struct change *change,
@@ -218,10 +218,10 @@ bool target_fields_note(const struct targets *targets, struct target *target, st
             continue;
         }
         if (!name_fits_entry(name)) {
-            row_refuse(row, "value",
-                       "a field has no column, and a name that no setting can have. A column "
-                       "kafka_value keeps all fields");
-            return false;
+            return row_refuse(
+                row, "value",
+                "a field has no column, and a name that no setting can have. A column "
+                "kafka_value keeps all fields");
         }
         /* A null loses nothing. But the line names its field, since a value may follow. */
         if (!is_null && fields->topic == NULL) {
@@ -248,7 +248,6 @@ static void advice_add_line(struct buffer *advice, const struct targets *targets
     const struct table_settings *settings = &targets->config->table;
     const char *old = is_rename ? settings->rename : settings->exclude;
     struct buffer line = {0};
-    char *text;
 
     for (size_t t = first->index; t < targets->count; t++) {
         const struct unplaced_fields *fields = &targets->items[t]->unplaced;
@@ -260,9 +259,10 @@ static void advice_add_line(struct buffer *advice, const struct targets *targets
             }
         }
     }
-    text = mapping_advice(is_rename ? "rename" : "exclude", old, OLD_BYTES_MAX, strbuf_text(&line));
-    strbuf_add(advice, "%s", text);
-    free(text);
+    strbuf_add(advice, "%s",
+               mapping_advice(is_rename ? "rename" : "exclude", old, OLD_BYTES_MAX, "%s",
+                              strbuf_text(&line))
+                   .text);
     buffer_deinit(&line);
 }
 

@@ -115,11 +115,7 @@ bool target_takes_form(struct target *target, const struct table_settings *setti
                      (table_def_keeps_value(def) ||
                       table_def_column(def, form->members[0], strlen(form->members[0]), 0) != NULL);
     if (form->is_debezium && is_copy && !keeps_envelope) {
-        char *why = mem_print("the job doesn't read %s. %s", form->name, form->advice);
-
-        row_refuse(row, "value", why);
-        free(why);
-        return false;
+        return row_refuse(row, "value", "the job doesn't read %s. %s", form->name, form->advice);
     }
     if (!is_copy &&
         (def == NULL || (row_usual_key(def, settings) == NULL &&

@@ -3,6 +3,7 @@
 #include "base/count.h"
 #include "base/strbuf.h"
 #include "protocol/rows.h"
+#include "table/def/mapping.h"
 #include "table/value/coerce.h"
 #include "table/value/logical_type_time.h"
 
@@ -19,22 +20,15 @@ static const char *doubt_ask_for_type(const struct cell_reading *reading, const 
                                       const char *type)
 {
     const char *list = reading->rules->settings->type_list;
+    const char *old = list == NULL || strcmp(list, "schema") == 0 ? NULL : list;
+    const struct mapping_advice advice =
+        type == NULL ? mapping_advice("types", old, LIST_BYTES_MAX, "debezium")
+                     : mapping_advice("types", old, LIST_BYTES_MAX, "%s.%s:%s",
+                                      reading->rules->change->topic, reading->column->name, type);
     struct buffer *text = &reading->cell->room;
 
     text->size = 0;
-    if (list == NULL || strcmp(list, "schema") == 0) {
-        strbuf_add(text, "%s: output.table.types = ", why);
-    } else if (strlen(list) <= LIST_BYTES_MAX) {
-        strbuf_add(text, "%s: output.table.types = %s, ", why, list);
-    } else {
-        strbuf_add(text, "%.*sadd to output.table.types: ", (int)(strlen(why) - strlen("set")),
-                   why);
-    }
-    if (type == NULL) {
-        strbuf_add(text, "debezium");
-    } else {
-        strbuf_add(text, "%s.%s:%s", reading->rules->change->topic, reading->column->name, type);
-    }
+    strbuf_add(text, "%.*s%s", (int)(strlen(why) - strlen("set")), why, advice.text);
     return text->at;
 }
 
