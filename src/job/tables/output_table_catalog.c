@@ -116,8 +116,8 @@ bool output_table_stores_schemas(const struct output_table *table)
     for (size_t i = 0; i < table->targets->count; i++) {
         const struct table_def *def = table->targets->items[i]->def;
 
-        if (def != NULL && (def->parts[FROM_VALUE] != NULL ||
-                            table_def_column(def, "schema", strlen("schema"), 0) != NULL)) {
+        if (def != NULL &&
+            (def->parts[FROM_VALUE] != NULL || table_def_find(def, "schema") != NULL)) {
             return true;
         }
     }

@@ -214,7 +214,7 @@ static bool table_run_is_plain_copy(const struct table_run *table_run,
     }
     if (config->table.key == TABLE_KEY_NONE || config->table.deletes != TABLE_DELETES_APPLY ||
         def->is_appended || def->parts[FROM_DELETED] != NULL || def->parts[FROM_VALUE] != NULL ||
-        table_def_column(def, "op", strlen("op"), 0) != NULL) {
+        table_def_find(def, "op") != NULL) {
         return false; /* it keeps history */
     }
     return source->key.count == 0 && def->key_count == 0 &&

@@ -210,7 +210,7 @@ char *sqlite_statement_text(const struct sqlite_writer *writer, enum table_state
     struct lists lists;
 
     memcpy(guard.parts, def->parts, sizeof(guard.parts));
-    guard.version = version == NULL ? NULL : table_def_column(def, version, strlen(version), 0);
+    guard.version = version == NULL ? NULL : table_def_find(def, version);
     lists_init(&lists, writer, version);
     switch (which) {
     case TABLE_WRITE:

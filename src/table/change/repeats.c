@@ -178,8 +178,7 @@ static const struct input_record **tombstones_find(const struct tombstones *tomb
     size_t at = (hash ^ hash >> 32) % tombstones->room;
 
     for (const struct input_record *found; (found = tombstones->slots[at]) != NULL;) {
-        if (found->range == record->range && found->key.size == record->key.size &&
-            memcmp(found->key.at, record->key.at, (size_t)record->key.size) == 0) {
+        if (found->range == record->range && bytes_are_equal(&found->key, &record->key)) {
             break;
         }
         at = (at + 1) % tombstones->room;

@@ -77,7 +77,7 @@ static void alter_warn_of_null_keys(const struct table_def *def, const struct al
 {
     for (size_t i = 0; i < item->key.count; i++) {
         const char *name = item->key.items[i];
-        const struct column *column = table_def_column(def, name, strlen(name), 0);
+        const struct column *column = table_def_find(def, name);
 
         if (column != NULL && !column->is_required) {
             log_notice("%s: the new key needs the column %s in older rows, too; see "

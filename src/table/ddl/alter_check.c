@@ -118,9 +118,9 @@ void alter_check_types(struct alter *alter, struct table_def *def, const struct 
 
         if (column == NULL || column->source != FROM_FIELD ||
             column->generation == GENERATED_STORED ||
-            !table_form_takes_types(
-                def, column, table_key_has(table_def_primary(def), (size_t)(column - def->columns)),
-                alter->settings)) {
+            !table_form_takes_types(def, column,
+                                    table_def_key_has(def, table_def_primary(def), column),
+                                    alter->settings)) {
             continue;
         }
         type = column->is_list ? field_type_item(type) : type;
@@ -347,7 +347,7 @@ static size_t key_count_fields(const struct table_def *def, const struct table_k
         if (column == NULL) {
             return SIZE_MAX;
         }
-        count += table_key_has(key, (size_t)(column - def->columns)) ? 1 : 0;
+        count += table_def_key_has(def, key, column) ? 1 : 0;
     }
     return count;
 }

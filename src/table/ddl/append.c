@@ -15,7 +15,7 @@ static bool column_takes_name(const struct column *column)
 
 void append_define(struct table_def *def, const struct table_settings *settings)
 {
-    const struct column *schema = table_def_column(def, "kafka_schema", strlen("kafka_schema"), 0);
+    const struct column *schema = table_def_find(def, "kafka_schema");
 
     def->is_appended = settings->rules == TABLE_RULES_APPEND;
     if (!def->is_appended) {
@@ -161,7 +161,7 @@ bool append_add_columns(struct ddl *ddl, struct table_def *def, const struct cha
     if (def->parts[FROM_BASE64] == NULL && row_has_base64(row, def, change)) {
         lacks |= ddl_add_part(ddl, def, def->dialect, FROM_BASE64);
     }
-    if (change->event != NULL && table_def_column(def, "op", strlen("op"), 0) == NULL &&
+    if (change->event != NULL && table_def_find(def, "op") == NULL &&
         table_def_column_alike(def, "op") == NULL) {
         lacks |= ddl_add_op(ddl, def, def->dialect);
     }

@@ -25,17 +25,23 @@ void ddl_deinit(struct ddl *ddl)
 
 /* ---- fields ---- */
 
+/* `def`: NULL = the table is missing. */
+static void ddl_set_table(struct ddl *ddl, const struct table_def *def)
+{
+    ddl->taken = def == NULL ? 0 : def->count + def->postgres.dropped_count;
+    ddl->is_for_columns = def != NULL;
+}
+
 /* Finds the column of that name, or adds it. NULL: the name is invalid, or there are too many
  * columns. */
-static struct ddl_column *ddl_find(struct ddl *ddl, const char *text, size_t size,
-                                   const struct dialect *dialect)
+static struct ddl_column *ddl_find(struct ddl *ddl, const char *text, const struct dialect *dialect)
 {
     char *name;
 
-    if (!dialect_allows_name(dialect, text, size)) {
+    if (!dialect_allows_name(dialect, text)) {
         return NULL;
     }
-    name = mem_print("%.*s", (int)dialect_name_size(dialect, text, size), text);
+    name = mem_print("%.*s", (int)dialect_name_size(dialect, text, strlen(text)), text);
     for (size_t i = 0; i < ddl->count; i++) {
         if (dialect_is_same_name(dialect, ddl->columns[i].name, name)) {
             free(name);
@@ -74,7 +80,7 @@ static struct ddl_column *ddl_add(struct ddl *ddl, const struct dialect *dialect
                                   const struct change_part *part, yyjson_val *name)
 {
     const char *text = field_map_new_column(map, name, ddl->is_appended);
-    struct ddl_column *column = ddl_find(ddl, text, strlen(text), dialect);
+    struct ddl_column *column = ddl_find(ddl, text, dialect);
 
     if (column != NULL) {
         struct field field = {.json = yyjson_obj_iter_get_val(name),
@@ -104,8 +110,7 @@ bool ddl_add_field(struct ddl *ddl, const struct table_def *def, const struct ch
     if (!field_map_may_add(def, name)) {
         return false;
     }
-    ddl->taken = def->count + def->postgres.dropped_count;
-    ddl->is_for_columns = true;
+    ddl_set_table(ddl, def);
     ddl->is_appended = def->is_appended;
     column = ddl_add(ddl, def->dialect, def->map, change, &change->row, name);
     return column != NULL && column->kind != FIELD_ANY;
@@ -154,7 +159,7 @@ void ddl_fill_older_rows(struct ddl *ddl, const struct table_def *def, const str
 {
     const struct field_type *type = field_type_member(change->row.type, change_json_name(name));
     const char *text = field_map_new_column(def->map, name, ddl->is_appended);
-    struct ddl_column *column = ddl_find(ddl, text, strlen(text), def->dialect);
+    struct ddl_column *column = ddl_find(ddl, text, def->dialect);
     char *literal;
 
     /* An optional column may have got its default after the older rows got NULL. */
@@ -183,9 +188,8 @@ bool ddl_add_deleted(struct ddl *ddl, const struct table_def *def, const struct 
     bool is_text = strcmp(name, CHANGE_DELETED_FIELD) == 0;
     struct ddl_column *column;
 
-    ddl->taken = def == NULL ? 0 : def->count + def->postgres.dropped_count;
-    ddl->is_for_columns = def != NULL;
-    column = ddl_find(ddl, name, strlen(name), dialect);
+    ddl_set_table(ddl, def);
+    column = ddl_find(ddl, name, dialect);
     if (column != NULL && !column->is_key) {
         *column = (struct ddl_column){.name = column->name,
                                       .kind = is_text ? FIELD_TEXT : FIELD_BOOLEAN,
@@ -208,12 +212,11 @@ bool ddl_add_part(struct ddl *ddl, const struct table_def *def, const struct dia
     struct ddl_column *column;
 
     assert(KINDS[source] != FIELD_ANY);
-    ddl->taken = def == NULL ? 0 : def->count + def->postgres.dropped_count;
-    ddl->is_for_columns = def != NULL;
-    if (def != NULL && table_def_column(def, name, strlen(name), 0) != NULL) { /* generated */
+    ddl_set_table(ddl, def);
+    if (def != NULL && table_def_find(def, name) != NULL) { /* generated */
         return false;
     }
-    column = ddl_find(ddl, name, strlen(name), dialect);
+    column = ddl_find(ddl, name, dialect);
     if (column != NULL) {
         *column = (struct ddl_column){.name = column->name,
                                       .kind = KINDS[source],
@@ -242,9 +245,8 @@ bool ddl_add_op(struct ddl *ddl, const struct table_def *def, const struct diale
 {
     struct ddl_column *column;
 
-    ddl->taken = def == NULL ? 0 : def->count + def->postgres.dropped_count;
-    ddl->is_for_columns = def != NULL;
-    column = ddl_find(ddl, "op", strlen("op"), dialect);
+    ddl_set_table(ddl, def);
+    column = ddl_find(ddl, "op", dialect);
     if (column != NULL && column->kind == FIELD_ANY) {
         column->counts[DDL_TEXT]++;
         ddl_column_guess_for_most(column);
@@ -289,7 +291,7 @@ static const char *ddl_add_key_fields(struct ddl *ddl, const struct dialect *dia
     }
     for (size_t i = 0; i < names->count; i++) {
         const char *name = field_map_column_name(map, names->items[i]);
-        struct ddl_column *column = ddl_find(ddl, name, strlen(name), dialect);
+        struct ddl_column *column = ddl_find(ddl, name, dialect);
 
         if (column != NULL && key_field_find(map, change, names->items[i], &field)) {
             ddl_column_learn(ddl, column, change, field);
@@ -370,7 +372,7 @@ const char *ddl_add_change(struct ddl *ddl, const struct dialect *dialect, struc
         }
     }
     if (settings->key == TABLE_KEY_KEY && names.max == 0 && !change_part_is_null(&change->key) &&
-        (column = ddl_find(ddl, "kafka_key", strlen("kafka_key"), dialect)) != NULL) {
+        (column = ddl_find(ddl, "kafka_key", dialect)) != NULL) {
         *column = (struct ddl_column){.name = column->name, .kind = FIELD_TEXT, .is_key = true};
     }
     return NULL;
@@ -380,7 +382,7 @@ const char *ddl_add_change(struct ddl *ddl, const struct dialect *dialect, struc
 static void ddl_add_record_key(struct ddl *ddl, const struct dialect *dialect, struct bytes key)
 {
     const char *name = column_source_name(FROM_KEY);
-    struct ddl_column *column = ddl_find(ddl, name, strlen(name), dialect);
+    struct ddl_column *column = ddl_find(ddl, name, dialect);
 
     if (!cell_fit_is_text(key)) {
         (void)ddl_add_part(ddl, NULL, dialect, FROM_KEY);
@@ -416,7 +418,7 @@ void ddl_add_origin(struct ddl *ddl, const struct dialect *dialect, const struct
         if (is_shared && yyjson_obj_get(change->key.json, CHANGE_ROUTER_FIELD) == NULL &&
             (map == NULL || map->key_fields.count == 0) &&
             ddl_add_part(ddl, NULL, dialect, FROM_TOPIC)) {
-            ddl_find(ddl, "kafka_topic", strlen("kafka_topic"), dialect)->is_key = true;
+            ddl_find(ddl, "kafka_topic", dialect)->is_key = true;
         }
         return;
     }

@@ -37,7 +37,6 @@ static bool ddl_key_is_primary(const struct ddl *ddl)
 char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const char *name,
                     const struct dialect *dialect)
 {
-    bool is_partition = def != NULL && def->root_name != def->name;
     bool pads_times = dialect->is_ledger && ddl->is_of_mysql && !ddl->is_appended;
     struct buffer list = {0};
     struct buffer key = {0};
@@ -52,8 +51,8 @@ char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const ch
         if (is_known && def == NULL) {
             strbuf_list(&list, ", ", "%s %s", quoted, type);
         } else if (is_known) {
-            strbuf_list(&list, "; ", "ALTER TABLE %s %s %s %s",
-                        is_partition ? def->root_name : name, dialect->add_column, quoted, type);
+            strbuf_list(&list, "; ", "ALTER TABLE %s %s %s %s", def->root_name, dialect->add_column,
+                        quoted, type);
         }
         if (column->default_expr != NULL || column->older_value != NULL) {
             strbuf_add(&list, " DEFAULT %s",
@@ -69,15 +68,14 @@ char *ddl_statement(const struct ddl *ddl, const struct table_def *def, const ch
         strbuf_list(&list, ", ", "%s (%s)", ddl_key_is_primary(ddl) ? "PRIMARY KEY" : "UNIQUE",
                     key.at);
     }
-    if (def == NULL) {
-        statement = mem_print("CREATE TABLE IF NOT EXISTS %s (%s%s)%s", name,
-                              pads_times ? DDL_PADS_TIMES " " : "", strbuf_text(&list),
-                              dialect->table_suffix);
-    } else {
-        statement = mem_text(strbuf_text(&list));
-    }
-    buffer_deinit(&list);
     buffer_deinit(&key);
+    if (def != NULL) {
+        return strbuf_take(&list);
+    }
+    statement =
+        mem_print("CREATE TABLE IF NOT EXISTS %s (%s%s)%s", name,
+                  pads_times ? DDL_PADS_TIMES " " : "", strbuf_text(&list), dialect->table_suffix);
+    buffer_deinit(&list);
     return statement;
 }
 

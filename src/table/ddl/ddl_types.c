@@ -57,13 +57,11 @@ static bool kind_widens(enum field_kind narrow, enum field_kind wide)
 static void column_learn_extension(struct ddl_column *column, const struct change *change,
                                    struct field field)
 {
-    struct bytes connector = change_connector_name(change);
     const struct field_type *type = field.type;
 
     column->is_extension_list = type->extension_type == NULL && column->is_list;
     type = column->is_extension_list ? field_type_item(type) : type;
-    if (connector.size == (int64_t)strlen("postgresql") &&
-        memcmp(connector.at, "postgresql", strlen("postgresql")) == 0 &&
+    if (change_is_from_postgres(change) &&
         !yyjson_is_obj(yyjson_obj_get(field.json, "extensions"))) {
         column->extension_type = type->extension_type;
     }

@@ -58,17 +58,24 @@ static const struct type_name SQLITE_TYPES[] = {
     {"DATE", COLUMN_DATE},   {"TIME", COLUMN_TIME},
 };
 
-static enum column_kind type_kind_in_sqlite(const char *type)
+static int type_size(const char *type, enum column_kind kind)
 {
-    for (size_t i = 0; i < COUNT(SQLITE_TYPES); i++) {
-        if (strcasestr(type, SQLITE_TYPES[i].name) != NULL) {
-            return SQLITE_TYPES[i].kind;
-        }
+    const char *open = strchr(type, '(');
+    const char *comma = strchr(type, ',');
+
+    if (strncmp(type, "money", strlen("money")) == 0) {
+        return 2;
     }
-    return COLUMN_ANY;
+    if (open == NULL || strncmp(type, "bit varying", strlen("bit varying")) == 0) {
+        return COLUMN_NO_SIZE;
+    }
+    if (kind == COLUMN_DECIMAL) {
+        return comma == NULL ? 0 : (int)strtol(comma + 1, NULL, 10);
+    }
+    return (int)strtol(open + 1, NULL, 10);
 }
 
-static void column_read_postgres_name(struct column *column)
+static void postgres_read_type(struct column *column)
 {
     static const char *const SHAPES[] = {[SHAPE_BOX] = "box",
                                          [SHAPE_LSEG] = "lseg",
@@ -106,35 +113,18 @@ static void column_read_postgres_name(struct column *column)
             column->shape = shape;
         }
     }
-}
-
-static int type_size(const char *type, enum column_kind kind)
-{
-    const char *open = strchr(type, '(');
-    const char *comma = strchr(type, ',');
-
-    if (strncmp(type, "money", strlen("money")) == 0) {
-        return 2;
-    }
-    if (open == NULL || strncmp(type, "bit varying", strlen("bit varying")) == 0) {
-        return COLUMN_NO_SIZE;
-    }
-    if (kind == COLUMN_DECIMAL) {
-        return comma == NULL ? 0 : (int)strtol(comma + 1, NULL, 10);
-    }
-    return (int)strtol(open + 1, NULL, 10);
-}
-
-static void postgres_read_type(struct column *column)
-{
-    column_read_postgres_name(column);
     column->is_list = strstr(column->type, "[]") != NULL;
     column->size = type_size(column->type, column->kind);
 }
 
 static void sqlite_read_type(struct column *column)
 {
-    column->kind = type_kind_in_sqlite(column->type);
+    size_t at = 0;
+
+    while (at < COUNT(SQLITE_TYPES) && strcasestr(column->type, SQLITE_TYPES[at].name) == NULL) {
+        at++;
+    }
+    column->kind = at < COUNT(SQLITE_TYPES) ? SQLITE_TYPES[at].kind : COLUMN_ANY;
     column->size = type_size(column->type, column->kind);
 }
 
@@ -275,8 +265,10 @@ size_t dialect_name_size(const struct dialect *dialect, const char *name, size_t
     return size;
 }
 
-bool dialect_allows_name(const struct dialect *dialect, const char *text, size_t size)
+bool dialect_allows_name(const struct dialect *dialect, const char *text)
 {
+    const size_t size = strlen(text);
+
     for (const char *const *name = dialect->reserved_names; *name != NULL; name++) {
         if (strcmp(*name, text) == 0) {
             return false;

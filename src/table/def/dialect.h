@@ -65,7 +65,7 @@ extern const struct dialect DIALECT_SQLITE;
 size_t dialect_name_size(const struct dialect *dialect, const char *name, size_t size);
 
 /* False: no column can have that name. */
-bool dialect_allows_name(const struct dialect *dialect, const char *text, size_t size);
+bool dialect_allows_name(const struct dialect *dialect, const char *text);
 
 /* Both names must be cut to dialect_name_size already. */
 bool dialect_is_same_name(const struct dialect *dialect, const char *a, const char *b);

@@ -19,7 +19,7 @@ struct column *soft_delete_column(const struct table_def *def,
     if (def->parts[FROM_DELETED] != NULL && strcasecmp(name, USUAL_NAME) == 0) {
         return def->parts[FROM_DELETED];
     }
-    return table_def_column(def, name, strlen(name), 0);
+    return table_def_find(def, name);
 }
 
 bool soft_delete_is_ordinary_field(const struct table_settings *settings)
@@ -46,7 +46,7 @@ static const char *soft_delete_fault(const struct table_def *def, const struct c
     if (strcasecmp(column->name, USUAL_NAME) == 0) {
         return "the table's form deleted-field makes it an ordinary column";
     }
-    if (table_key_has(table_def_primary(def), (size_t)(column - def->columns))) {
+    if (table_def_key_has(def, table_def_primary(def), column)) {
         return "it is in the primary key";
     }
     if (column->is_list || (kind != COLUMN_BOOLEAN && kind != COLUMN_INTEGER &&

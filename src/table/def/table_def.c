@@ -315,7 +315,7 @@ bool table_key_has(const struct table_key *key, size_t column)
 bool table_def_is_in_key(const struct table_def *def, const struct column *column)
 {
     for (size_t i = 0; i < def->key_count; i++) {
-        if (table_key_has(&def->keys[i], (size_t)(column - def->columns))) {
+        if (table_def_key_has(def, &def->keys[i], column)) {
             return true;
         }
     }

@@ -220,6 +220,11 @@ bool table_def_differs(const struct table_def *def, const struct table_def *old)
 struct column *table_def_column(const struct table_def *def, const char *name, size_t size,
                                 size_t near);
 
+static inline struct column *table_def_find(const struct table_def *def, const char *name)
+{
+    return table_def_column(def, name, strlen(name), 0);
+}
+
 /* A column whose name is `name` with other capitals; NULL = there is none. */
 const struct column *table_def_column_alike(const struct table_def *def, const char *name);
 
@@ -242,6 +247,13 @@ const char *column_source_name(enum column_source source);
 void table_def_take_column(struct table_def *def, enum column_source source);
 
 bool table_key_has(const struct table_key *key, size_t column); /* accepts NULL */
+
+/* The same for one of def's columns. The key and the column may be NULL. */
+static inline bool table_def_key_has(const struct table_def *def, const struct table_key *key,
+                                     const struct column *column)
+{
+    return column != NULL && table_key_has(key, (size_t)(column - def->columns));
+}
 
 /* The column is in the primary key, or in a unique index. */
 bool table_def_is_in_key(const struct table_def *def, const struct column *column);

@@ -427,7 +427,7 @@ const char *exclusion_find_image(const struct table_def *def, const struct chang
     static const char *const NAMES[] = {"before", "after"};
 
     for (size_t i = 0; i < COUNT(NAMES); i++) {
-        const struct column *column = table_def_column(def, NAMES[i], strlen(NAMES[i]), 0);
+        const struct column *column = table_def_find(def, NAMES[i]);
 
         if (column != NULL && !field_map_spares(def, (size_t)(column - def->columns)) &&
             value_may_have_fields(yyjson_obj_get(change->row.json, NAMES[i]))) {

@@ -87,7 +87,7 @@ void field_map_free(struct field_map *map)
 static size_t field_map_index(const struct field_map *map, const char *field)
 {
     char *name = mapping_column(&map->scope, field);
-    const struct column *column = table_def_column(map->def, name, strlen(name), 0);
+    const struct column *column = table_def_find(map->def, name);
 
     free(name);
     return column == NULL ? map->def->count : (size_t)(column - map->def->columns);
@@ -120,15 +120,15 @@ static bool field_map_needs(const struct field_map *map, const char *name)
 {
     const struct table_settings *settings = &map->config->table;
     const struct table_def *def = map->def;
-    const struct column *column = def == NULL ? NULL : table_def_column(def, name, strlen(name), 0);
+    const struct column *column = def == NULL ? NULL : table_def_find(def, name);
 
     if (field_map_is_mark(map, name) ||
         (settings->version != NULL && strcmp(name, settings->version) == 0)) {
         return true;
     }
     return column != NULL &&
-           table_key_has(map->key != NULL ? map->key : row_usual_key(def, settings),
-                         (size_t)(column - def->columns));
+           table_def_key_has(def, map->key != NULL ? map->key : row_usual_key(def, settings),
+                             column);
 }
 
 /* output.table.include needn't name a field whose column is needed. */
@@ -175,8 +175,7 @@ void field_map_bind(struct field_map *map, struct table_def *def)
     map->is_spared = mem_array(def->count, sizeof(*map->is_spared));
     for (size_t i = 0; map->config->table.include != NULL && i < def->count; i++) {
         const struct column *column = &def->columns[i];
-        const enum table_key_setting key = map->config->table.key;
-        const bool is_copy = key == TABLE_KEY_KEY || key == TABLE_KEY_VALUE; /* takes no envelope */
+        const bool is_copy = row_is_for_copy(&map->config->table); /* takes no envelope */
 
         map->is_spared[i] = column->source == FROM_FIELD && !field_map_needs(map, column->name) &&
                             (is_copy || !change_is_envelope_name(column->name, column->name_size));
@@ -184,9 +183,8 @@ void field_map_bind(struct field_map *map, struct table_def *def)
     field_map_spare(map, map->config->table.exclude, true);
     field_map_spare(map, map->config->table.include, false);
     field_map_spare(map, map->config->table.rename, false);
-    map->has_doubts |=
-        map->may_exclude && (table_def_column(def, "before", strlen("before"), 0) != NULL ||
-                             table_def_column(def, "after", strlen("after"), 0) != NULL);
+    map->has_doubts |= map->may_exclude && (table_def_find(def, "before") != NULL ||
+                                            table_def_find(def, "after") != NULL);
 }
 
 static bool field_map_refuse_key(const struct field_map *map, struct err *err)
@@ -200,7 +198,7 @@ static bool field_map_refuse_key(const struct field_map *map, struct err *err)
         char *quoted = strbuf_quote(name, '"');
 
         strbuf_list(&columns, ", ", "%s", quoted);
-        if (advice.size == 0 && table_def_column(def, name, strlen(name), 0) == NULL) {
+        if (advice.size == 0 && table_def_find(def, name) == NULL) {
             strbuf_add(&advice, "add the column %s, and that key", quoted);
         }
         free(quoted);
@@ -349,7 +347,7 @@ static struct mapped_field *field_map_learn(struct field_map *map, const char *n
     column[dialect_name_size(map->dialect, column, strlen(column))] = '\0';
     field->is_in_exclude = mapping_lists(&map->scope, config->table.exclude, field->name);
     field->is_excluded = field_map_leaves_out(map, field->name, column);
-    field->column = map->def == NULL ? NULL : table_def_column(map->def, column, strlen(column), 0);
+    field->column = map->def == NULL ? NULL : table_def_find(map->def, column);
     if (field->is_excluded && field->column != NULL) {
         /* Only now is it known that a column such as `source` isn't meant for the envelope. */
         map->is_spared[field->column - map->def->columns] |=
@@ -540,7 +538,6 @@ bool field_map_may_add(const struct table_def *def, yyjson_val *name)
     const char *text = field_map_new_column(def->map, name, def->is_appended);
 
     return def->count + def->postgres.dropped_count < def->dialect->columns_max &&
-           dialect_allows_name(def->dialect, text, strlen(text)) &&
-           table_def_column(def, text, strlen(text), 0) == NULL &&
+           dialect_allows_name(def->dialect, text) && table_def_find(def, text) == NULL &&
            !(def->dialect->ignores_case && table_def_column_alike(def, text) != NULL);
 }

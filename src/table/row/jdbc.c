@@ -10,11 +10,11 @@ void jdbc_define(struct table_def *def, const struct table_settings *settings)
     bool is_key = true;
 
     def->is_jdbc = settings->rules == TABLE_RULES_JDBC;
-    if (!def->is_jdbc || settings->key == TABLE_KEY_KEY || settings->key == TABLE_KEY_VALUE) {
+    if (!def->is_jdbc || row_is_for_copy(settings)) {
         return;
     }
     for (enum column_source source = FROM_OFFSET; source >= FROM_TOPIC; source--) {
-        struct column *column = table_def_column(def, NAMES[source], strlen(NAMES[source]), 0);
+        struct column *column = table_def_find(def, NAMES[source]);
 
         if (column == NULL || column->generation == GENERATED_STORED) {
             is_key = false;
@@ -23,7 +23,7 @@ void jdbc_define(struct table_def *def, const struct table_settings *settings)
         column->source = source;
         /* PostgreSQL's writer doesn't know these names, so they can't guard a row against a retry.
          * With the offset in the primary key, no row needs that guard. */
-        is_key &= table_key_has(table_def_primary(def), (size_t)(column - def->columns));
+        is_key &= table_def_key_has(def, table_def_primary(def), column);
         if (is_key) {
             def->parts[source] = column;
         }

@@ -1,7 +1,5 @@
 #include "table/row/rounds.h"
 
-#include <string.h>
-
 struct planning {
     enum table_order order;
     bool are_keys_exact;
@@ -23,7 +21,7 @@ static struct round_row **planning_find(const struct planning *planning, struct 
     size_t at = (hash ^ hash >> 32) & (planning->room - 1);
 
     for (const struct round_row *found; (found = planning->latest[at]) != NULL;) {
-        if (found->key.size == key.size && memcmp(found->key.at, key.at, (size_t)key.size) == 0) {
+        if (bytes_are_equal(&found->key, &key)) {
             break;
         }
         at = (at + 1) & (planning->room - 1);

@@ -253,10 +253,9 @@ static bool make_without_key(struct row_builder *builder)
 static bool keys_are_equal(const struct row *row)
 {
     for (size_t i = 0; i < row->key->count; i++) {
-        struct bytes a = row->cells[row->key->columns[i]].text;
-        struct bytes b = row->others[row->key->columns[i]].text;
+        const size_t column = row->key->columns[i];
 
-        if (a.size != b.size || memcmp(a.at, b.at, (size_t)a.size) != 0) {
+        if (!bytes_are_equal(&row->cells[column].text, &row->others[column].text)) {
             return false;
         }
     }

@@ -91,6 +91,12 @@ void row_deinit(struct row *row);
 bool row_make(struct row *row, struct table_def *def, const struct row_source *source,
               struct change *change);
 
+/* True: output.table.key says that the table is a copy of a source table. */
+static inline bool row_is_for_copy(const struct table_settings *settings)
+{
+    return settings->key == TABLE_KEY_KEY || settings->key == TABLE_KEY_VALUE;
+}
+
 /* Most records have the same fields, in the same order. All that depends only on their names needs
  * to be checked once. After that, row_keep_usual notes the names in `def`. It leaves out a record
  * with a schema, and one that has a null without a column, as that field's type is still unknown.

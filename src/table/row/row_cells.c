@@ -253,20 +253,12 @@ bool row_builder_fill_part(struct row_builder *builder, struct cell *cell,
     return fault == NULL || row_refuse(builder->row, name, "%s", fault);
 }
 
-/* True: output.table.key says that the table is a copy of a source table. */
-static bool row_builder_is_copy(const struct row_builder *builder)
-{
-    enum table_key_setting setting = builder->source->settings->key;
-
-    return setting == TABLE_KEY_KEY || setting == TABLE_KEY_VALUE;
-}
-
 bool row_builder_leaves_out(const struct row_builder *builder, size_t index)
 {
     const struct column *column = &builder->def->columns[index];
     enum table_key_setting setting = builder->source->settings->key;
     yyjson_val *json = builder->row->fields[index].json;
-    bool is_copy = row_builder_is_copy(builder);
+    bool is_copy = row_is_for_copy(builder->source->settings);
 
     if (json == NULL && field_map_spares(builder->def, index)) {
         return true;
@@ -381,7 +373,7 @@ static bool row_builder_fill_field(struct row_builder *builder, struct cell *cel
 
     /* A column such as `op` or `source` gets that member of the envelope. In a copy only the
      * version column does: any other is a column that the source table has dropped. */
-    if (field.json == NULL && (is_version || !row_builder_is_copy(builder)) &&
+    if (field.json == NULL && (is_version || !row_is_for_copy(builder->source->settings)) &&
         change_is_envelope_name(column->name, column->name_size)) {
         field.json = change_envelope_member(builder->change, column->name);
         if (field.json != NULL && builder->def->map != NULL && builder->def->map->may_exclude &&

@@ -69,13 +69,6 @@ const struct source_field *row_source_field(const struct source_table *source,
     return NULL;
 }
 
-static bool key_has_source(const struct table_def *def, const struct table_key *key,
-                           enum column_source source)
-{
-    return def->parts[source] != NULL &&
-           table_key_has(key, (size_t)(def->parts[source] - def->columns));
-}
-
 static bool key_is_generated(const struct table_def *def, const struct table_key *key)
 {
     for (size_t i = 0; i < key->count; i++) {
@@ -106,14 +99,15 @@ static const char *key_surplus_field(const struct row_builder *builder, const st
     const struct table_def *def = builder->def;
     yyjson_obj_iter names = yyjson_obj_iter_with(builder->change->key.json);
 
-    if (key_has_source(def, key, FROM_KEY) || (key->count == 1 && (def->form & FORM_WHOLE_KEY))) {
+    if (table_def_key_has(def, key, def->parts[FROM_KEY]) ||
+        (key->count == 1 && (def->form & FORM_WHOLE_KEY))) {
         return NULL;
     }
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
         const struct column *column = table_def_field_column(def, change_json_name(name),
                                                              yyjson_get_len(name), key->columns[0]);
 
-        if (column == NULL || !table_key_has(key, (size_t)(column - def->columns))) {
+        if (!table_def_key_has(def, key, column)) {
             return change_json_name(name);
         }
     }
@@ -147,9 +141,10 @@ static const struct table_key *key_of_a_record(const struct row_builder *builder
                                                const struct table_key *primary)
 {
     const struct table_def *def = builder->def;
-    bool tells_topic = builder->source->is_one_topic || key_has_source(def, primary, FROM_TOPIC);
-    bool tells_partition =
-        builder->source->is_one_partition || key_has_source(def, primary, FROM_PARTITION);
+    bool tells_topic =
+        builder->source->is_one_topic || table_def_key_has(def, primary, def->parts[FROM_TOPIC]);
+    bool tells_partition = builder->source->is_one_partition ||
+                           table_def_key_has(def, primary, def->parts[FROM_PARTITION]);
 
     if (def->dialect->is_ledger || key_is_generated(def, primary)) {
         return NULL;
@@ -164,8 +159,7 @@ static const char *surplus_advice(const struct row_builder *builder, const char 
         table_def_column_alike(builder->def, field_map_column_name(builder->def->map, field));
     yyjson_val *image = change->row.json != NULL ? change->row.json : change->before.json;
 
-    if (alike != NULL &&
-        table_key_has(builder->row->key, (size_t)(alike - builder->def->columns))) {
+    if (table_def_key_has(builder->def, builder->row->key, alike)) {
         return "Its column has other capitals. Names are case-sensitive: rename the table's "
                "columns as the fields are written";
     }
@@ -314,8 +308,8 @@ bool row_builder_is_log(const struct row_builder *builder)
     const struct table_key *primary = table_def_primary(def);
 
     return builder->source->settings->key == TABLE_KEY_NONE || def->parts[FROM_VALUE] != NULL ||
-           table_def_column(def, "op", 2, 0) != NULL ||
-           (primary != NULL && key_has_source(def, primary, FROM_OFFSET));
+           table_def_find(def, "op") != NULL ||
+           table_def_key_has(def, primary, def->parts[FROM_OFFSET]);
 }
 
 bool row_builder_is_of_debezium(const struct row_builder *builder)
@@ -332,14 +326,16 @@ const struct table_key *row_usual_key(const struct table_def *def,
 {
     const struct table_key *primary = table_def_primary(def);
 
-    if (settings->key == TABLE_KEY_KEY || settings->key == TABLE_KEY_VALUE) {
+    if (row_is_for_copy(settings)) {
         return key_only(def);
     }
     if (settings->key == TABLE_KEY_NONE || primary == NULL) {
         return NULL;
     }
-    return key_is_generated(def, primary) || key_has_source(def, primary, FROM_OFFSET) ? NULL
-                                                                                       : primary;
+    return key_is_generated(def, primary) ||
+                   table_def_key_has(def, primary, def->parts[FROM_OFFSET])
+               ? NULL
+               : primary;
 }
 
 bool row_builder_choose_key(struct row_builder *builder)
@@ -367,7 +363,8 @@ bool row_builder_choose_key(struct row_builder *builder)
                                 builder->def->name);
     }
     builder->finding = row->key != NULL ? FIND_BY_KEY : FIND_NOTHING;
-    if (primary != NULL && key_has_source(builder->def, primary, FROM_OFFSET)) {
+    if (primary != NULL &&
+        table_def_key_has(builder->def, primary, builder->def->parts[FROM_OFFSET])) {
         row->key = key_of_a_record(builder, primary);
     } else if (row->key != NULL) {
         return check_surplus_field(builder);

@@ -142,8 +142,7 @@ bool near_miss_refuse_renamed_key(const struct topic_target *topic, const struct
         const struct source_field *known = source_table_field(source, text);
         const struct column *column = table_def_field_column(def, text, strlen(text), 0);
 
-        if (known != NULL && known->has_joined_key &&
-            (column == NULL || !table_key_has(row->key, (size_t)(column - def->columns)))) {
+        if (known != NULL && known->has_joined_key && !table_def_key_has(def, row->key, column)) {
             field = text;
             count++;
         }

@@ -180,7 +180,7 @@ static const struct column *moves_column_of(const struct moves *moves, const str
 {
     const struct mapping_scope scope = table_def_scope(moves->def, config, moves->topic);
     char *name = mapping_column(&scope, field);
-    const struct column *column = table_def_column(moves->def, name, strlen(name), 0);
+    const struct column *column = table_def_find(moves->def, name);
 
     free(name);
     return column;
@@ -249,7 +249,7 @@ static bool moves_check_column(struct moves *moves, const struct column *column,
     bool is_taken;
     char *name = moves_new_name(moves, column, &is_taken);
     char *quoted = strbuf_quote(name, '"');
-    const struct column *other = table_def_column(def, name, strlen(name), 0);
+    const struct column *other = table_def_find(def, name);
     bool is_left = false;
     bool ok = other == column ||
               moves->catalog->has_values(moves->catalog->arg, def, column, &is_left, err);
@@ -304,7 +304,7 @@ static bool moves_check_rules(const struct moves *moves, struct err *err)
 {
     const struct table_def *def = moves->def;
     const bool was_appended = moves->old->table.rules == TABLE_RULES_APPEND;
-    const struct column *raw = table_def_column(def, "kafka_raw", strlen("kafka_raw"), 0);
+    const struct column *raw = table_def_find(def, "kafka_raw");
     bool is_filled = false;
 
     if (raw == NULL || was_appended == (moves->now->table.rules == TABLE_RULES_APPEND)) {

@@ -371,8 +371,7 @@ bool target_check(struct targets *targets, struct target *target, struct err *er
     if (def == NULL) {
         return true;
     }
-    if (!def->dialect->is_ledger &&
-        table_def_column(def, ROWS_DELETES, strlen(ROWS_DELETES), 0) != NULL) {
+    if (!def->dialect->is_ledger && table_def_find(def, ROWS_DELETES) != NULL) {
         return err_set(err, ERR_SETTINGS, 0,
                        "output.table: the job needs the name " ROWS_DELETES " for itself: rename "
                        "that column of the table %s",
@@ -382,8 +381,7 @@ bool target_check(struct targets *targets, struct target *target, struct err *er
         !append_check_table(def, settings, err) || !target_check_headers(def, settings, err)) {
         return false;
     }
-    if (settings->version != NULL &&
-        table_def_column(def, settings->version, strlen(settings->version), 0) == NULL) {
+    if (settings->version != NULL && table_def_find(def, settings->version) == NULL) {
         return err_set(err, ERR_SETTINGS, 0,
                        "output.table.version: the table %s has no column %s: add it, or fix the "
                        "setting",
@@ -428,8 +426,7 @@ bool target_check_created(struct target *target, struct err *err)
     for (size_t i = 0; target->ddl.is_for_columns && i < target->ddl.count; i++) {
         const struct ddl_column *column = &target->ddl.columns[i];
 
-        if (column->kind != FIELD_ANY &&
-            table_def_column(target->def, column->name, strlen(column->name), 0) == NULL) {
+        if (column->kind != FIELD_ANY && table_def_find(target->def, column->name) == NULL) {
             return err_set(err, ERR_DECISION, 0,
                            "output.create.columns: the table %s didn't get the column %s: add it "
                            "yourself, or leave the setting out",

@@ -38,8 +38,7 @@ void unplaced_fields_deinit(struct unplaced_fields *fields)
 static bool table_takes_member(const struct table_def *def, const struct table_settings *settings,
                                struct change *change, const char *name)
 {
-    return settings->key != TABLE_KEY_KEY && settings->key != TABLE_KEY_VALUE &&
-           table_def_column(def, name, strlen(name), 0) != NULL &&
+    return !row_is_for_copy(settings) && table_def_find(def, name) != NULL &&
            yyjson_obj_get(change->row.json, name) == NULL &&
            change_envelope_member(change, name) != NULL;
 }
@@ -313,8 +312,8 @@ bool target_refuse_fields(const struct targets *targets, const struct target *ta
     } else {
         advice_add_columns(&advice, target);
         /* field_map.c may refuse an exclusion beside these columns. */
-        if (!fields->has_twin && table_def_column(def, "before", strlen("before"), 0) == NULL &&
-            table_def_column(def, "after", strlen("after"), 0) == NULL) {
+        if (!fields->has_twin && table_def_find(def, "before") == NULL &&
+            table_def_find(def, "after") == NULL) {
             strbuf_add(&advice, "%s To leave them out, ",
                        advice.at[advice.size - 1] == ';' ? "" : ".");
             advice_add_line(&advice, targets, target, false);

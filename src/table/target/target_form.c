@@ -104,7 +104,7 @@ bool target_takes_form(struct target *target, const struct table_settings *setti
 {
     const struct foreign_form *form = form_find(change);
     struct table_def *def = target->def;
-    bool is_copy = settings->key == TABLE_KEY_KEY || settings->key == TABLE_KEY_VALUE;
+    bool is_copy = row_is_for_copy(settings);
     bool keeps_envelope;
 
     if (form == NULL || settings->rules == TABLE_RULES_APPEND ||
@@ -112,8 +112,7 @@ bool target_takes_form(struct target *target, const struct table_settings *setti
         return true;
     }
     keeps_envelope = def != NULL &&
-                     (table_def_keeps_value(def) ||
-                      table_def_column(def, form->members[0], strlen(form->members[0]), 0) != NULL);
+                     (table_def_keeps_value(def) || table_def_find(def, form->members[0]) != NULL);
     if (form->is_debezium && is_copy && !keeps_envelope) {
         return row_refuse(row, "value", "the job doesn't read %s. %s", form->name, form->advice);
     }

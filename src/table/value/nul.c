@@ -60,8 +60,7 @@ struct column *nul_find_column(const struct rows_table *rows, const struct table
     struct column *column = table_def_column(def, name, strlen(name), index);
 
     if (column == NULL || column->kind == COLUMN_BYTES || column->source == FROM_KEY ||
-        rows->roles[index] == ROWS_KEY ||
-        table_key_has(table_def_primary(def), (size_t)(column - def->columns))) {
+        rows->roles[index] == ROWS_KEY || table_def_key_has(def, table_def_primary(def), column)) {
         return NULL;
     }
     return column;
