@@ -310,7 +310,7 @@ static bool writer_write(const struct sqlite_writer *writer, struct row *row, st
     for (size_t i = 0; row->key != NULL && i < def->count; i++) {
         enum cell_kind kind = row->cells[i].kind;
 
-        is_partial |= kind == CELL_KEPT || kind == CELL_UNAVAILABLE ||
+        is_partial |= cell_keeps_old_value(&row->cells[i]) ||
                       (kind == CELL_ABSENT && def->columns[i].generation != GENERATED_STORED);
         unavailable = kind == CELL_UNAVAILABLE ? &def->columns[i] : unavailable;
     }

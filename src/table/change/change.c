@@ -111,8 +111,7 @@ static struct change_part part_inside(struct change *change, yyjson_val *json,
     if (json == NULL || yyjson_is_null(json)) {
         part.json = NULL;
     } else if (yyjson_is_str(json)) {
-        part = part_of_text(change, (struct bytes){.at = yyjson_get_str(json),
-                                                   .size = (int64_t)yyjson_get_len(json)});
+        part = part_of_text(change, change_json_text(json));
         part.type = part.json == NULL ? type : NULL;
         part.is_string = true;
     }

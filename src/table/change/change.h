@@ -9,6 +9,7 @@
 #ifndef CHANGE_H
 #define CHANGE_H
 
+#include "base/buffer.h"
 #include "protocol/records.h"
 #include "table/change/change_source.h"
 
@@ -135,6 +136,7 @@ struct bytes change_header(const struct input_record *record, const char *name);
  * other fields. Invalid UTF-8 is kept, and a lone UTF-16 surrogate becomes three such bytes.
  * Numbers keep their digits. NULL: the text isn't JSON. */
 struct yyjson_doc *change_json_read(struct bytes text);
+bool change_json_is_valid(struct bytes text);
 
 /* True: all strings and names in the value are UTF-8. */
 bool change_json_is_utf8(struct yyjson_val *value);
@@ -142,7 +144,16 @@ bool change_json_is_utf8(struct yyjson_val *value);
 /* The text of a field's name, which is never NULL. */
 const char *change_json_name(struct yyjson_val *name);
 
+/* The bytes of a string, or the digits of a number. `at` is NULL for any other value. */
+struct bytes change_json_text(struct yyjson_val *value);
+
+/* True: the value is a string in base64, and its bytes were appended. */
+bool change_json_read_base64(struct yyjson_val *value, struct buffer *out);
+
 /* A value of such a document as JSON; the caller frees it. `size_out` may be NULL. */
 char *change_json_write(struct yyjson_val *value, size_t *size_out);
+
+/* Appends that JSON. */
+void change_json_put(struct yyjson_val *value, struct buffer *out);
 
 #endif

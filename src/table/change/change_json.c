@@ -2,6 +2,7 @@
 #include "table/change/change.h"
 
 #include "base/text.h"
+#include "formats/json_writer.h"
 
 #include <assert.h>
 #include <ctype.h>
@@ -66,6 +67,15 @@ yyjson_doc *change_json_read(struct bytes text)
     return doc;
 }
 
+bool change_json_is_valid(struct bytes text)
+{
+    yyjson_doc *doc = change_json_read(text);
+    const bool is_json = doc != NULL;
+
+    yyjson_doc_free(doc);
+    return is_json;
+}
+
 /* yyjson keeps all that a value has inside in one array, directly after that value. */
 bool change_json_is_utf8(yyjson_val *value)
 {
@@ -84,6 +94,19 @@ const char *change_json_name(yyjson_val *name)
     return yyjson_get_str(name);
 }
 
+struct bytes change_json_text(yyjson_val *value)
+{
+    return (struct bytes){.at =
+                              yyjson_is_raw(value) ? yyjson_get_raw(value) : yyjson_get_str(value),
+                          .size = (int64_t)yyjson_get_len(value)};
+}
+
+bool change_json_read_base64(yyjson_val *value, struct buffer *out)
+{
+    return yyjson_is_str(value) &&
+           json_read_base64(out, yyjson_get_str(value), yyjson_get_len(value), true);
+}
+
 char *change_json_write(yyjson_val *value, size_t *size_out)
 {
     char *text = yyjson_val_write(value, YYJSON_WRITE_ALLOW_INVALID_UNICODE, size_out);
@@ -92,4 +115,18 @@ char *change_json_write(yyjson_val *value, size_t *size_out)
         abort(); /* no memory: as mem.h does */
     }
     return text;
+}
+
+void change_json_put(yyjson_val *value, struct buffer *out)
+{
+    size_t size = yyjson_get_len(value);
+    char *text;
+
+    if (yyjson_is_raw(value)) {
+        buffer_put(out, yyjson_get_raw(value), size);
+        return;
+    }
+    text = change_json_write(value, &size);
+    buffer_put(out, text, size);
+    free(text);
 }

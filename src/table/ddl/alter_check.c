@@ -139,7 +139,8 @@ static void alter_check_label(struct alter *alter, const struct column *column, 
     yyjson_arr_iter labels = yyjson_arr_iter_with(column->labels);
     const char *text = yyjson_get_str(json);
     size_t size = yyjson_get_len(json);
-    struct buffer statement = {0};
+    const int type_size = (int)(strlen(column->type) - (column->is_list ? strlen("[]") : 0));
+    char *literal;
 
     if (text == NULL) {
         return;
@@ -153,14 +154,12 @@ static void alter_check_label(struct alter *alter, const struct column *column, 
         text_valid(text, size) != size) {
         return;
     }
-    strbuf_add(&statement, "ALTER TYPE %.*s ADD VALUE IF NOT EXISTS %s'",
-               (int)(strlen(column->type) - (column->is_list ? strlen("[]") : 0)), column->type,
-               strchr(text, '\\') != NULL ? "E" : "");
-    for (const char *at = text; *at != '\0'; at++) {
-        strbuf_add(&statement, "%c%.*s", *at, *at == '\'' || *at == '\\' ? 1 : 0, at);
-    }
-    strbuf_add(&statement, "'");
-    alter_add(alter, (struct alteration){.statement = strbuf_take(&statement)});
+    literal = strbuf_replace(strbuf_quote(text, '\''), "\\", "\\\\");
+    alter_add(alter, (struct alteration){
+                         .statement = mem_print("ALTER TYPE %.*s ADD VALUE IF NOT EXISTS %s%s",
+                                                type_size, column->type,
+                                                strchr(text, '\\') != NULL ? "E" : "", literal)});
+    free(literal);
 }
 
 static void alter_check_text(struct alter *alter, const struct table_def *def,
@@ -177,9 +176,7 @@ static void alter_check_text(struct alter *alter, const struct table_def *def,
     }
     if (column->labels != NULL && field.type != NULL && field.type->labels != NULL) {
         alter_check_label(alter, column, field.json);
-    } else if (cell_fit_is_too_long(column,
-                                    (struct bytes){.at = yyjson_get_str(field.json),
-                                                   .size = (int64_t)yyjson_get_len(field.json)}) &&
+    } else if (cell_fit_is_too_long(column, change_json_text(field.json)) &&
                column_type_begins(column, "character varying(")) {
         alter_add_type(alter, def, column, FIELD_TEXT, (struct alteration){0});
     }

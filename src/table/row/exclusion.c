@@ -141,19 +141,10 @@ static yyjson_doc *cutting_read(const char *text, size_t size)
     return change_json_read((struct bytes){.at = text + mark, .size = (int64_t)(size - mark)});
 }
 
-static void cutting_copy(struct cutting *cutting, yyjson_val *value)
-{
-    size_t size;
-    char *text = change_json_write(value, &size);
-
-    buffer_put(&cutting->out, text, size);
-    free(text);
-}
-
 static void cutting_put_name(struct cutting *cutting, yyjson_val *name)
 {
     buffer_put(&cutting->out, ",", cutting->out.at[cutting->out.size - 1] == '{' ? 0 : 1);
-    cutting_copy(cutting, name);
+    change_json_put(name, &cutting->out);
     buffer_put(&cutting->out, ":", 1);
 }
 
@@ -164,12 +155,10 @@ static void cutting_put_field(struct cutting *cutting, yyjson_val *name, enum pl
 
     strbuf_add(&cutting->path, "%s%s", place == IN_ROW ? "." : "", change_json_name(name));
     if (cutting_excludes(cutting, place)) {
-        const struct bytes text = {.at = unsafe_yyjson_get_str(value),
-                                   .size = (int64_t)yyjson_get_len(value)};
+        const struct bytes text = change_json_text(value);
 
         cutting->cuts++;
-        cutting->has_cut_key |=
-            (yyjson_is_str(value) || yyjson_is_raw(value)) && bytes_are_equal(&text, &cutting->key);
+        cutting->has_cut_key |= text.at != NULL && bytes_are_equal(&text, &cutting->key);
     } else {
         cutting_put_name(cutting, name);
         cutting_put(cutting, value, IN_ROW);
@@ -203,7 +192,7 @@ static void cutting_put_schema(struct cutting *cutting, yyjson_val *schema)
     yyjson_arr_iter items = yyjson_arr_iter_with(schema);
 
     if (!yyjson_is_ctn(schema) || cutting->depth >= DEPTH_MAX) {
-        cutting_copy(cutting, schema);
+        change_json_put(schema, &cutting->out);
         return;
     }
     cutting->depth++;
@@ -247,7 +236,7 @@ static void cutting_put_object(struct cutting *cutting, yyjson_val *object, enum
         } else if (cutting->is_withholding && yyjson_equals_str(name, "schema")) {
             cutting_put_schema(cutting, value);
         } else {
-            cutting_copy(cutting, value);
+            change_json_put(value, &cutting->out);
         }
     }
     buffer_put(&cutting->out, "}", 1);
@@ -282,7 +271,7 @@ static bool cutting_put_string(struct cutting *cutting, yyjson_val *string, enum
         yyjson_set_strn(&rest, cutting->out.at + begin, cutting->out.size - begin);
     }
     cutting->out.size = begin;
-    cutting_copy(cutting, &rest);
+    change_json_put(&rest, &cutting->out);
     yyjson_doc_free(doc);
     return is_json;
 }
@@ -294,7 +283,7 @@ static void cutting_put(struct cutting *cutting, yyjson_val *value, enum place p
 
     cutting->is_unreadable |= ++cutting->depth > DEPTH_MAX;
     if (cutting->depth > DEPTH_MAX || !(is_on_path || cutting->is_withholding)) {
-        cutting_copy(cutting, value);
+        change_json_put(value, &cutting->out);
     } else if (yyjson_is_obj(value)) {
         cutting_put_object(cutting, value, place);
     } else if (yyjson_is_arr(value) && place == IN_ROW) {
@@ -306,7 +295,7 @@ static void cutting_put(struct cutting *cutting, yyjson_val *value, enum place p
     } else {
         cutting->is_unreadable |=
             place != IN_ROW && !yyjson_is_null(value) && (!cutting->is_key || yyjson_is_arr(value));
-        cutting_copy(cutting, value);
+        change_json_put(value, &cutting->out);
     }
     cutting->depth--;
 }

@@ -79,19 +79,15 @@ bool row_refuse_schema_id(struct row *row, const struct change_part *part, const
 bool row_builder_refuse_part(struct row_builder *builder, const struct change_part *part,
                              const char *name)
 {
-    yyjson_doc *doc;
-    bool is_json;
-
     if (change_part_is_null(part)) {
         return row_refuse(builder->row, name, "missing");
     }
     if (row_refuse_schema_id(builder->row, part, name)) {
         return false;
     }
-    doc = change_json_read(part->text);
-    is_json = doc != NULL || part->json != NULL;
-    yyjson_doc_free(doc);
-    return row_refuse(builder->row, name, is_json ? "no JSON object" : "not JSON");
+    return row_refuse(builder->row, name,
+                      part->json != NULL || change_json_is_valid(part->text) ? "no JSON object"
+                                                                             : "not JSON");
 }
 
 /* ---- what happens to the row ---- */

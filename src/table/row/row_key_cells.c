@@ -10,11 +10,6 @@
 
 /* ---- a record's key that may not be its row's ---- */
 
-static const char *scalar_text(yyjson_val *json)
-{
-    return yyjson_is_raw(json) ? yyjson_get_raw(json) : yyjson_get_str(json);
-}
-
 /* Such as 1 and 1.0. Two integers are compared by their digits, which a double may lose. */
 static bool key_is_same_number(const char *key_text, yyjson_val *value)
 {
@@ -35,6 +30,7 @@ static bool check_key_agrees(struct row_builder *builder, const struct column *c
     const struct table_def *def = builder->def;
     const struct change *change = builder->change;
     yyjson_val *value = builder->row->fields[column - def->columns].json;
+    const char *value_text = change_json_text(value).at;
     const char *key_text = change->key.text.at;
 
     if (builder->source->settings->key != TABLE_KEY_AUTO || change->event != NULL ||
@@ -42,10 +38,10 @@ static bool check_key_agrees(struct row_builder *builder, const struct column *c
         return true;
     }
     if (field != NULL || change->key.text.size < 0) {
-        key_text = scalar_text(field != NULL ? field : change->key.json);
+        key_text = change_json_text(field != NULL ? field : change->key.json).at;
     }
-    if (key_text != NULL && scalar_text(value) != NULL &&
-        strcmp(key_text, scalar_text(value)) != 0 && !key_is_same_number(key_text, value)) {
+    if (key_text != NULL && value_text != NULL && strcmp(key_text, value_text) != 0 &&
+        !key_is_same_number(key_text, value)) {
         return row_refuse_table(builder->row,
                                 "%s: a record's key differs from its value's field for the column "
                                 "%s. If the record's key identifies the row, set output.table.key "
@@ -174,9 +170,7 @@ static bool fill_key_column(struct row_builder *builder, struct cell *cell, stru
     }
     if (is_only && yyjson_is_str(field.json) && (def->form & FORM_PARSED_KEY) &&
         column->kind == COLUMN_JSON && !column->is_list) {
-        fault = cell_fill_text(cell, def, column, true,
-                               (struct bytes){.at = yyjson_get_str(field.json),
-                                              .size = (int64_t)yyjson_get_len(field.json)});
+        fault = cell_fill_text(cell, def, column, true, change_json_text(field.json));
     } else if (field.json != NULL) {
         fault = cell_fill(cell, &builder->rules, column, true, field);
     } else if (is_only) {

@@ -160,7 +160,7 @@ const struct table_key *row_builder_source_key(struct row_builder *builder,
 static bool json_is_zero(yyjson_val *json)
 {
     yyjson_val *value = yyjson_is_obj(json) ? yyjson_obj_get(json, "value") : json; /* a decimal */
-    const char *text = yyjson_is_raw(value) ? yyjson_get_raw(value) : yyjson_get_str(value);
+    const char *text = change_json_text(value).at;
 
     if (text == NULL) {
         return yyjson_is_false(json);

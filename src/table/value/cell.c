@@ -12,6 +12,7 @@
 
 #include <errno.h>
 #include <math.h>
+#include <strings.h>
 #include <yyjson.h>
 
 /* The placeholder as Debezium sends it for bytea (in base64), uuid[] and hstore. */
@@ -111,6 +112,31 @@ static void cell_warn_of_uuid(const struct table_def *def, const struct column *
 }
 
 /* ---- SQLite's types ---- */
+
+/* In a table that isn't STRICT, a type that SQLite doesn't know has NUMERIC affinity. Keys aren't
+ * asked: they keep the form that the table's rows have. */
+static bool column_makes_numbers(const struct column *column)
+{
+    return column->kind == COLUMN_REAL ||
+           (column->kind == COLUMN_ANY && !column->is_strict && column->type[0] != '\0');
+}
+
+/* Of SQLite's many names for integers, only these two are checked. */
+static bool column_is_named_integer(const struct column *column)
+{
+    return column->kind == COLUMN_INTEGER &&
+           (strcasecmp(column->type, "INTEGER") == 0 || strcasecmp(column->type, "INT") == 0);
+}
+
+static bool column_refuses_text(const struct table_def *def, const struct column *column,
+                                bool in_key)
+{
+    if (def->dialect->checks_values) {
+        return column->kind >= COLUMN_INTEGER && column->kind <= COLUMN_DECIMAL;
+    }
+    return (column->is_strict || in_key) &&
+           (column->kind == COLUMN_REAL || column_is_named_integer(column));
+}
 
 /* strtod takes more than SQLite does: hex digits, "nan", "inf". */
 bool cell_read_real(struct bytes text, double *number_out)
@@ -232,16 +258,14 @@ void cell_take_scalar(struct cell *cell, yyjson_val *json)
         return;
     }
     cell->kind = yyjson_is_raw(json) ? CELL_NUMBER : CELL_TEXT;
-    cell->text = (struct bytes){
-        .at = yyjson_is_raw(json) ? yyjson_get_raw(json) : yyjson_get_str(json),
-        .size = (int64_t)yyjson_get_len(json),
-    };
+    cell->text = change_json_text(json);
 }
 
 /* The field's logical type comes from its schema. If the schema names none, output.table.types =
  * debezium derives the type from the column. */
-static const struct field_type *type_for(const struct cell_rules *rules, struct column *column,
-                                         struct field field, struct field_type *room)
+static const struct field_type *type_for(const struct cell_rules *rules,
+                                         const struct column *column, struct field field,
+                                         struct field_type *room)
 {
     const struct field_type *type = field.type;
     const struct field_type *item = column->is_list ? field_type_item(type) : type;
@@ -361,9 +385,10 @@ static const char *cell_put(const struct cell_reading *reading)
     return field.type == NULL || field.type->kind == FIELD_ANY ? cell_doubt_guess(reading) : NULL;
 }
 
-static OUT_OF_LINE const char *cell_convert(struct cell_reading reading, struct column *column)
+static OUT_OF_LINE const char *cell_convert(struct cell_reading reading)
 {
     const struct cell_rules *rules = reading.rules;
+    const struct column *column = reading.column;
     const struct field field = reading.field;
     struct cell *cell = reading.cell;
     struct field_type by_column;
@@ -405,26 +430,34 @@ static OUT_OF_LINE const char *cell_convert(struct cell_reading reading, struct 
 
 /* For a field whose type an entry of output.table.types names. */
 static OUT_OF_LINE const char *cell_convert_given(struct cell_reading reading,
-                                                  struct column *column,
                                                   const struct field_type *given)
 {
-    const struct bytes text = {.at = yyjson_get_str(reading.field.json),
-                               .size = (int64_t)yyjson_get_len(reading.field.json)};
+    const struct bytes text = change_json_text(reading.field.json);
     yyjson_val number = {0};
 
     /* A key in a text column keeps the spelling that stored rows have. */
     if (reading.in_key && given->kind >= FIELD_DATE &&
-        (column->kind == COLUMN_TEXT || column->kind == COLUMN_ANY)) {
-        return cell_convert(reading, column);
+        (reading.column->kind == COLUMN_TEXT || reading.column->kind == COLUMN_ANY)) {
+        return cell_convert(reading);
     }
-    if (given->kind >= FIELD_TIMESTAMP && given->kind <= FIELD_DURATION && text.at != NULL &&
-        rows_looks_like_number(text)) {
+    if (given->kind >= FIELD_TIMESTAMP && given->kind <= FIELD_DURATION &&
+        yyjson_is_str(reading.field.json) && rows_looks_like_number(text)) {
         yyjson_set_raw(&number, text.at, (size_t)text.size);
         reading.field.json = &number;
     }
     reading.field.type = given;
     reading.is_given = true;
-    return cell_convert(reading, column);
+    return cell_convert(reading);
+}
+
+/* Debezium sends MySQL's boolean now as one, now as a number. PostgreSQL gets 1 or 0, which also
+ * fit if the column becomes a smallint while the row is staged. */
+static bool cell_is_tinyint(const struct cell_rules *rules, const struct column *column,
+                            struct field field)
+{
+    return field.type != NULL && !rules->def->dialect->is_ledger && !rules->def->is_appended &&
+           !column->is_list && (column->kind == COLUMN_BOOLEAN || column->kind == COLUMN_INTEGER) &&
+           change_connector(rules->change) != CONNECTOR_OTHER;
 }
 
 /* Most fields are texts and integers that need no conversion. */
@@ -445,8 +478,8 @@ static bool field_is_plain(const struct cell_rules *rules, const struct column *
            (yyjson_is_str(field.json) && !is_placeholder_text(field.json));
 }
 
-const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct column *column,
-                      bool in_key, struct field field)
+const char *cell_fill(struct cell *cell, const struct cell_rules *rules,
+                      const struct column *column, bool in_key, struct field field)
 {
     const struct field_type *given = cell_given_type(rules->given, column->name, field.type);
     const struct cell_reading reading = {
@@ -459,14 +492,14 @@ const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct 
         return "isn't UTF-8, or has half a surrogate pair";
     }
     if (given != NULL) {
-        return cell_convert_given(reading, column, given);
+        return cell_convert_given(reading, given);
     }
     if (yyjson_is_bool(field.json) && cell_is_tinyint(rules, column, field)) {
         cell_fill_integer(cell, yyjson_is_true(field.json));
         return NULL;
     }
     if (!field_is_plain(rules, column, field)) {
-        return cell_convert(reading, column);
+        return cell_convert(reading);
     }
     cell_take_scalar(cell, field.json);
     if (column->kind == COLUMN_INTEGER && cell->kind == CELL_TEXT) {

@@ -80,8 +80,8 @@ static inline const struct field_type *cell_given_type(const struct field_type *
 
 /* Fills the cell from a field that exists and isn't null. Returns why the column can't take the
  * field; NULL = it can. */
-const char *cell_fill(struct cell *cell, const struct cell_rules *rules, struct column *column,
-                      bool in_key, struct field field);
+const char *cell_fill(struct cell *cell, const struct cell_rules *rules,
+                      const struct column *column, bool in_key, struct field field);
 
 /* As cell_fill, for a text that isn't parsed as JSON: the record's key, value or topic. */
 const char *cell_fill_text(struct cell *cell, const struct table_def *def,
@@ -105,15 +105,5 @@ bool cell_read_integer(struct bytes text, int64_t *number_out);
 
 /* The same for a double. */
 bool cell_read_real(struct bytes text, double *number_out);
-
-/* Debezium sends MySQL's boolean now as one, now as a number. PostgreSQL gets 1 or 0, which also
- * fit if the column becomes a smallint while the row is staged. */
-static inline bool cell_is_tinyint(const struct cell_rules *rules, const struct column *column,
-                                   struct field field)
-{
-    return field.type != NULL && !rules->def->dialect->is_ledger && !rules->def->is_appended &&
-           !column->is_list && (column->kind == COLUMN_BOOLEAN || column->kind == COLUMN_INTEGER) &&
-           change_connector(rules->change) != CONNECTOR_OTHER;
-}
 
 #endif

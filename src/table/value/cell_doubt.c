@@ -144,8 +144,7 @@ static const char *doubt_value(const struct cell_reading *reading, enum field_ki
 {
     const struct column *column = reading->column;
     const bool is_text = yyjson_is_str(json);
-    const struct bytes value = {.at = is_text ? yyjson_get_str(json) : yyjson_get_raw(json),
-                                .size = (int64_t)yyjson_get_len(json)};
+    const struct bytes value = change_json_text(json);
     yyjson_arr_iter items = yyjson_arr_iter_with(column->is_list ? json : NULL);
     const char *fault = NULL;
 

@@ -163,10 +163,7 @@ static bool list_fits_integers(const struct column *column, yyjson_val *list)
     bool fits = true;
 
     for (yyjson_val *item; fits && (item = yyjson_arr_iter_next(&items)) != NULL;) {
-        const struct bytes number = {.at = yyjson_get_raw(item),
-                                     .size = (int64_t)yyjson_get_len(item)};
-
-        fits = number.at == NULL || number_fits_integer(column, number);
+        fits = !yyjson_is_raw(item) || number_fits_integer(column, change_json_text(item));
     }
     return fits;
 }
@@ -220,12 +217,11 @@ static bool json_fits_postgres(yyjson_val *json, int depth)
 {
     yyjson_arr_iter items = yyjson_arr_iter_with(json);
     yyjson_obj_iter members = yyjson_obj_iter_with(json);
-    const char *text = yyjson_get_str(json);
     const char *number = yyjson_get_raw(json);
     bool fits = depth <= JSON_DEPTH_MAX;
 
-    if (text != NULL) {
-        return cell_fit_is_text((struct bytes){.at = text, .size = (int64_t)yyjson_get_len(json)});
+    if (yyjson_is_str(json)) {
+        return cell_fit_is_text(change_json_text(json));
     }
     if (number != NULL) {
         return number_fits_numeric(number);
@@ -327,8 +323,7 @@ enum cell_fit cell_fit_unchecked(const struct column *column, struct field field
         return fit;
     }
     if (column->kind == COLUMN_REAL && yyjson_is_raw(field.json)) {
-        return fit_double((struct bytes){.at = yyjson_get_raw(field.json),
-                                         .size = (int64_t)yyjson_get_len(field.json)});
+        return fit_double(change_json_text(field.json));
     }
     if (text == NULL || (column->kind != COLUMN_DATE && column->kind != COLUMN_TIME &&
                          column->kind != COLUMN_INSTANT)) {
@@ -398,7 +393,7 @@ static enum cell_fit fit_sqlite(const struct cell *cell, const struct column *co
         return fit_exact_if(column->kind != COLUMN_TEXT);
     }
     if (yyjson_is_raw(json)) { /* cell_fill may have rounded it */
-        number = (struct bytes){.at = yyjson_get_raw(json), .size = (int64_t)yyjson_get_len(json)};
+        number = change_json_text(json);
     }
     return column->kind == COLUMN_REAL ? fit_double(number) : fit_sqlite_number(number);
 }

@@ -29,7 +29,7 @@ static const char LOST_ZONE[] = "the column has no time zone, and the value name
 /* A value on its way to a column. */
 struct coercion {
     const struct table_def *def;
-    struct column *column;
+    const struct column *column;
     struct bytes value;
     bool is_text;
 };
@@ -390,8 +390,8 @@ static void put_items(const struct coercion *coercion, yyjson_val *list, struct 
     PUT(array, "}");
 }
 
-struct bytes coerce_value(const struct table_def *def, struct column *column, struct bytes value,
-                          bool is_text, struct buffer *room)
+struct bytes coerce_value(const struct table_def *def, const struct column *column,
+                          struct bytes value, bool is_text, struct buffer *room)
 {
     const struct coercion coercion = {
         .def = def, .column = column, .value = value, .is_text = is_text};

@@ -43,8 +43,8 @@ bool coerce_is_base64(struct bytes value);
  * is returned unchanged, for PostgreSQL to accept or refuse. `is_text`: the value was a string,
  * even if it looks like a number. The user's SQL may give a time with two readings. That becomes a
  * text which PostgreSQL refuses. */
-struct bytes coerce_value(const struct table_def *def, struct column *column, struct bytes value,
-                          bool is_text, struct buffer *room);
+struct bytes coerce_value(const struct table_def *def, const struct column *column,
+                          struct bytes value, bool is_text, struct buffer *room);
 
 /* Of what coerce_value has returned: why PostgreSQL must refuse it; NULL = it needn't. */
 const char *coerce_doubt_in(struct bytes value);

@@ -22,26 +22,6 @@ static enum logical_form logical_type_refuse(struct conversion *conversion, cons
     return LOGICAL_NONE;
 }
 
-static bool read_bytes(yyjson_val *json, struct buffer *bytes)
-{
-    return yyjson_is_str(json) &&
-           json_read_base64(bytes, yyjson_get_str(json), yyjson_get_len(json), true);
-}
-
-static void put_as_it_is(yyjson_val *json, struct buffer *out)
-{
-    size_t size = yyjson_get_len(json);
-    char *json_text;
-
-    if (yyjson_is_raw(json)) {
-        buffer_put(out, yyjson_get_raw(json), size);
-        return;
-    }
-    json_text = change_json_write(json, &size);
-    buffer_put(out, json_text, size);
-    free(json_text);
-}
-
 /* ---- decimals ---- */
 
 static enum logical_form put_decimal(struct conversion *conversion, yyjson_val *digits, long scale,
@@ -50,7 +30,7 @@ static enum logical_form put_decimal(struct conversion *conversion, yyjson_val *
     struct buffer bytes = {0};
     enum logical_form form = LOGICAL_NUMBER;
 
-    if (!read_bytes(digits, &bytes) || bytes.size == 0) {
+    if (!change_json_read_base64(digits, &bytes) || bytes.size == 0) {
         form = logical_type_refuse(conversion, "its type is a decimal, and it isn't base64");
     } else if (bytes.size > AVRO_DECIMAL_BYTES || scale > FIELD_SIZE_MAX ||
                scale < -FIELD_SIZE_MAX) {
@@ -103,7 +83,7 @@ static enum logical_form put_bits(struct conversion *conversion, const struct fi
     if (conversion->kind == COLUMN_BYTES || !yyjson_is_str(json)) {
         return LOGICAL_SAME;
     }
-    if (!read_bytes(json, &bytes)) {
+    if (!change_json_read_base64(json, &bytes)) {
         form = logical_type_refuse(conversion, "its type is a string of bits, and it isn't base64");
     }
     for (length = 8 * bytes.size; length > 0 && !bit_is_set(&bytes, length - 1);) {
@@ -189,7 +169,7 @@ static enum logical_form put_uuid(yyjson_val *json, struct buffer *out)
 {
     enum { UUID_BYTES = 16 };
     struct buffer bytes = {0};
-    bool is_uuid = read_bytes(json, &bytes) && bytes.size == UUID_BYTES;
+    bool is_uuid = change_json_read_base64(json, &bytes) && bytes.size == UUID_BYTES;
 
     for (size_t i = 0; is_uuid && i < UUID_BYTES; i++) {
         strbuf_add(out, "%02x", (unsigned char)bytes.at[i]);
@@ -205,7 +185,7 @@ static enum logical_form put_bytes(const struct conversion *conversion, yyjson_v
 {
     bool is_text = conversion->kind == COLUMN_OTHER && conversion->is_debezium;
 
-    if ((conversion->kind != COLUMN_BYTES && !is_text) || !read_bytes(json, out)) {
+    if ((conversion->kind != COLUMN_BYTES && !is_text) || !change_json_read_base64(json, out)) {
         return LOGICAL_SAME;
     }
     return is_text ? LOGICAL_TEXT : LOGICAL_BYTES;
@@ -319,22 +299,12 @@ static bool put_json_object(struct conversion *conversion, const struct field_ty
                                               : field_type_member(type, yyjson_get_str(name));
 
         buffer_put(out, ",", names.idx > 1 ? 1 : 0);
-        put_as_it_is(name, out);
+        change_json_put(name, out);
         PUT(out, ":");
         ok = put_json_at(conversion, member, yyjson_obj_iter_get_val(name), out, depth + 1);
     }
     PUT(out, "}");
     return ok;
-}
-
-static bool has_document(yyjson_val *text)
-{
-    yyjson_doc *doc = change_json_read(
-        (struct bytes){.at = yyjson_get_str(text), .size = (int64_t)yyjson_get_len(text)});
-    bool is_json = doc != NULL;
-
-    yyjson_doc_free(doc);
-    return is_json;
 }
 
 static bool put_json_at(struct conversion *conversion, const struct field_type *type,
@@ -359,11 +329,11 @@ static bool put_json_at(struct conversion *conversion, const struct field_type *
     }
     /* The database validates a whole document. A nested one is validated here: otherwise the string
      * "1,2" would become two values. */
-    if (form == LOGICAL_DOCUMENT && depth > 0 && !has_document(json)) {
+    if (form == LOGICAL_DOCUMENT && depth > 0 && !change_json_is_valid(change_json_text(json))) {
         form = logical_type_refuse(conversion, "its type is a document, and it is no JSON");
     }
     if (form == LOGICAL_SAME) {
-        put_as_it_is(json, out);
+        change_json_put(json, out);
     } else if (form == LOGICAL_TEXT) {
         json_put_string(out, text.size == 0 ? "" : text.at, text.size);
     } else if (form == LOGICAL_BYTES) {

@@ -21,8 +21,6 @@
 #include "base/buffer.h"
 #include "table/def/table_def.h"
 
-#include <strings.h>
-
 enum logical_form {
     LOGICAL_SAME, /* nothing was appended: use the JSON value as it is */
     LOGICAL_TEXT,
@@ -42,35 +40,10 @@ struct conversion {
     const char *fault;
 };
 
-/* In a table that isn't STRICT, a type that SQLite doesn't know has NUMERIC affinity. Keys aren't
- * asked: they keep the form that the table's rows have. */
-static inline bool column_makes_numbers(const struct column *column)
-{
-    return column->kind == COLUMN_REAL ||
-           (column->kind == COLUMN_ANY && !column->is_strict && column->type[0] != '\0');
-}
-
 /* SQLite's column has no affinity: a number stays a number, and a text a text. */
 static inline bool column_keeps_any(const struct column *column)
 {
     return column->kind == COLUMN_ANY && (column->is_strict || column->type[0] == '\0');
-}
-
-/* Of SQLite's many names for integers, only these two are checked. */
-static inline bool column_is_named_integer(const struct column *column)
-{
-    return column->kind == COLUMN_INTEGER &&
-           (strcasecmp(column->type, "INTEGER") == 0 || strcasecmp(column->type, "INT") == 0);
-}
-
-static inline bool column_refuses_text(const struct table_def *def, const struct column *column,
-                                       bool in_key)
-{
-    if (def->dialect->checks_values) {
-        return column->kind >= COLUMN_INTEGER && column->kind <= COLUMN_DECIMAL;
-    }
-    return (column->is_strict || in_key) &&
-           (column->kind == COLUMN_REAL || column_is_named_integer(column));
 }
 
 /* Appends one converted value to `out`. `json` isn't null. `type` may be NULL. */

@@ -12,7 +12,7 @@
 #include "table/value/logical_type_shape.h"
 
 #include "base/strbuf.h"
-#include "formats/json_writer.h"
+#include "table/change/change.h"
 
 #include <yyjson.h>
 
@@ -27,14 +27,6 @@ enum {
 };
 
 /* ---- WKB ---- */
-
-static bool wkb_read(yyjson_val *shape, struct buffer *wkb)
-{
-    yyjson_val *text = yyjson_obj_get(shape, "wkb");
-
-    return yyjson_is_str(text) &&
-           json_read_base64(wkb, yyjson_get_str(text), yyjson_get_len(text), true);
-}
 
 /* The number in `size` bytes from `at` on; 0 if the WKB ends before. */
 static uint64_t wkb_number(const struct buffer *wkb, size_t at, size_t size)
@@ -124,7 +116,7 @@ static bool put_points(enum column_shape shape, const struct buffer *wkb, bool i
 /* The number may be the text "NaN". */
 static bool put_number(const char *before, yyjson_val *json, struct buffer *out)
 {
-    const char *text = yyjson_is_raw(json) ? yyjson_get_raw(json) : yyjson_get_str(json);
+    const char *text = change_json_text(json).at;
 
     strbuf_add(out, "%s", before);
     buffer_put(out, text, text == NULL ? 0 : yyjson_get_len(json));
@@ -180,7 +172,7 @@ enum logical_form logical_type_put_shape(struct conversion *conversion, yyjson_v
              put_number(",", yyjson_obj_get(json, "c"), out);
         strbuf_add(out, "}");
     } else {
-        ok = wkb_read(json, &wkb) &&
+        ok = change_json_read_base64(yyjson_obj_get(json, "wkb"), &wkb) &&
              put_points(conversion->shape, &wkb,
                         conversion->shape == SHAPE_PATH && !yyjson_equals_str(closed, "true"), out);
     }
@@ -203,7 +195,8 @@ enum logical_form logical_type_put_geometry(struct conversion *conversion, yyjso
     }
     if (kind == COLUMN_POINT) {
         conversion->fault = put_point(json, out) ? NULL : "a point needs x and y";
-    } else if (wkb_read(json, kind == COLUMN_BYTES ? out : &wkb)) {
+    } else if (change_json_read_base64(yyjson_obj_get(json, "wkb"),
+                                       kind == COLUMN_BYTES ? out : &wkb)) {
         put_ewkb(&wkb, yyjson_get_raw(yyjson_obj_get(json, "srid")), out);
     } else {
         conversion->fault = "a geometry needs its wkb in base64";
