@@ -2,7 +2,7 @@
 #include "event_case.h"
 
 #include "table/ddl/alter.h"
-#include "table/ddl/column_width.h"
+
 #include "table/target/drift.h"
 
 #define V(type, more) FIELD("v", type, more)

@@ -16,9 +16,7 @@
 #include "table/row/headers.h"
 #include "table/row/jdbc.h"
 #include "table/row/later_events.h"
-#include "table/target/name_clash.h"
 #include "table/target/near_miss.h"
-#include "table/target/relatives.h"
 #include "table/target/target_begin.h"
 
 #include <yyjson.h>

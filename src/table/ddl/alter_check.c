@@ -6,7 +6,6 @@
 #include "base/text.h"
 #include "protocol/rows.h"
 #include "table/value/cell_fit.h"
-#include "table/ddl/column_width.h"
 #include "table/def/table_form.h"
 #include "table/ddl/ddl.h"
 

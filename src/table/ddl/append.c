@@ -2,7 +2,6 @@
 
 #include "config/config_table.h"
 #include "table/def/table_form.h"
-#include "table/row/base64_paths.h"
 #include "table/value/logical_type.h"
 
 #include <yyjson.h>

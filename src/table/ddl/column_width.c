@@ -1,4 +1,5 @@
-#include "table/ddl/column_width.h"
+/* Which wider type a column can get without losing a value. alter.h has the list. Any thread. */
+#include "table/ddl/alter.h"
 
 #include <float.h>
 #include <math.h>

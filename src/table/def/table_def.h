@@ -153,7 +153,7 @@ struct table_in_postgres {
     const struct table_settings *settings;
 };
 
-/* Where a type of value has bytes (table/row/base64_paths.h). */
+/* Where a type of value has bytes (table/row/base64_paths.c). */
 struct base64_paths {
     const struct field_type *type;
     char *text;     /* such as "$.photo, $.parts[*].hash"; NULL = nowhere */

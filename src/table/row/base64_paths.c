@@ -1,4 +1,7 @@
-#include "table/row/base64_paths.h"
+/* In JSON, bytes are a string in base64. Avro and Protobuf let a string become bytes, and the
+ * reverse, so the JSON in a row of output.table.rules = append may have two readings. The column
+ * kafka_base64 tells which holds: it lists where the record's schema has bytes. Main thread. */
+#include "table/row/row.h"
 
 #include "base/strbuf.h"
 #include "formats/avro.h"

@@ -139,4 +139,9 @@ const struct source_field *row_source_field(const struct source_table *source,
                                             const struct table_def *def,
                                             const struct column *column);
 
+/* ---- base64_paths.c ---- */
+
+/* Where the record's value has bytes, for kafka_base64. `def` owns the text. */
+struct base64_paths base64_paths_of(struct table_def *def, const struct change *change);
+
 #endif

@@ -4,7 +4,6 @@
 #include "base/count.h"
 #include "table/value/cell_fit.h"
 #include "table/def/table_form.h"
-#include "table/row/base64_paths.h"
 #include "table/row/exclusion.h"
 #include "table/row/headers.h"
 #include "table/row/jdbc.h"

@@ -1,4 +1,10 @@
-#include "table/target/name_clash.h"
+/* Debezium writes _ for each character that a topic's name can't have. So the tables "客户" and
+ * "产品" both get the topic shop.public.__, and their rows would overwrite each other.
+ *
+ * A renamed table looks alike, and a router unites shards on purpose. So only this is a clash: both
+ * tables' own names give the topic's, and both exist at once. One snapshot has both, or the first
+ * table changes after the second has appeared. Main thread. */
+#include "table/target/target.h"
 
 #include "base/strbuf.h"
 #include "config/config.h"

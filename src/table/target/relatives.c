@@ -1,4 +1,8 @@
-#include "table/target/relatives.h"
+/* An entry TABLE.FIELD of output.table.exclude misses the rows of that table which come in another
+ * topic: those of a partition, or after the table was renamed. No event tells of either. So names,
+ * fields and snapshots must tell such a *relative* from a table that only has the same field.
+ * Main thread. */
+#include "table/target/target.h"
 
 #include "table/row/exclusion_names.h"
 

@@ -165,4 +165,19 @@ void unplaced_fields_deinit(struct unplaced_fields *fields);
  * field. That waits for a minute, or for targets_free, if a topic without records may have it. */
 void targets_warn_of_entries(struct targets *targets);
 
+/* ---- name_clash.c ---- */
+
+/* After drift_observe, if the topic has several sources. False: the event proves a clash, and
+ * row->fault says so. */
+bool name_clash_check(struct topic_target *topic, const struct table_settings *settings,
+                      const struct change *change, struct row *row);
+
+/* ---- relatives.c ---- */
+
+/* After drift_observe, if the topic's description is new to this process, or has changed.
+ * `is_first`: the topic had none before this change. `sees_all`: the job reads all of its topics.
+ * False: a relative has an excluded field, and row->fault says so. */
+bool relatives_check(const struct targets *targets, const struct topic_target *topic,
+                     const struct change *change, bool is_first, bool sees_all, struct row *row);
+
 #endif

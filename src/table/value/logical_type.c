@@ -4,7 +4,6 @@
 #include "formats/avro_decimal.h"
 #include "formats/json_writer.h"
 #include "table/change/change.h"
-#include "table/value/logical_type_shape.h"
 #include "table/value/logical_type_time.h"
 
 #include <yyjson.h>

@@ -62,4 +62,14 @@ bool logical_type_may_differ(const struct field_type *type);
 bool logical_type_by_column(const struct column *column, struct yyjson_val *json,
                             bool is_from_mysql, struct field_type *type_out);
 
+/* ---- logical_type_shape.c: points, geometries, PostgreSQL's own shapes and sparse vectors ---- */
+
+/* As logical_type_put, for FIELD_POINT and FIELD_GEOMETRY. */
+enum logical_form logical_type_put_geometry(struct conversion *conversion, struct yyjson_val *json,
+                                            struct buffer *out);
+
+/* As logical_type_put, for an object and a column that has a `shape`. */
+enum logical_form logical_type_put_shape(struct conversion *conversion, struct yyjson_val *json,
+                                         struct buffer *out);
+
 #endif

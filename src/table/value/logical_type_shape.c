@@ -9,7 +9,7 @@
  *
  * WKB (well-known binary) begins with a byte for its byte order, and four for its type. In EWKB, a
  * flag in the type says that an SRID follows. */
-#include "table/value/logical_type_shape.h"
+#include "table/value/logical_type.h"
 
 #include "base/strbuf.h"
 #include "table/change/change.h"
