@@ -60,7 +60,7 @@ bool table_run_make_row(struct table_run *table_run, struct change *change, size
 {
     const struct topic_target *topic = table_run_topic(table_run, record);
     const struct row_source source = {
-        .settings = &table_run->targets->config->table,
+        .settings = table_run->settings,
         .partitioned_key = table_run->targets->partitioned_key,
         .is_one_topic = topic->target->topics.count <= 1,
         .is_one_partition = table_run_has_one_partition(table_run, record),
@@ -69,8 +69,7 @@ bool table_run_make_row(struct table_run *table_run, struct change *change, size
         /* Pairs aren't known before the sort: assume that this record has one. */
         .is_paired = table_run->order == NULL ||
                      (table_run->is_paired != NULL && table_run->is_paired[record]),
-        .may_alter =
-            table_run->targets->config->table.alter_columns && !topic->target->alter.was_refused,
+        .may_alter = table_run->settings->alter_columns && !topic->target->alter.was_refused,
         .is_matched = is_matched,
     };
 
@@ -90,14 +89,13 @@ void table_run_read(const struct table_run *table_run, struct change *change, si
         change_deinit(change);
         change_read(change, target_schemas(topic->target), table_run->run->batch, records, record);
     }
-    if (table_run->targets->config->table.rules == TABLE_RULES_JDBC) {
-        jdbc_rewrite_delete(change, topic->target->def, &table_run->targets->config->table);
+    if (table_run->settings->rules == TABLE_RULES_JDBC) {
+        jdbc_rewrite_delete(change, topic->target->def, table_run->settings);
     }
-    append_read_event(change, topic->target->def, &table_run->targets->config->table);
+    append_read_event(change, topic->target->def, table_run->settings);
 }
 
-bool table_run_set_aside(struct table_run *table_run, size_t record, const char *reason,
-                         struct err *err)
+bool table_run_set_aside(struct table_run *table_run, size_t record, struct err *err)
 {
     struct batch_run *run = table_run->run;
     struct input_record *input = &run->records->items[record];
@@ -106,7 +104,7 @@ bool table_run_set_aside(struct table_run *table_run, size_t record, const char 
     const char *why = config_topic_fault(topic, &run->batch->definition, run->two_clusters);
 
     if (table_run->row.is_table_fault) {
-        err_set(err, ERR_DECISION, 0, "%s", reason);
+        err_set(err, ERR_DECISION, 0, "%s", table_run->row.fault);
         return err_about(err, table_run_topic(table_run, record)->topic);
     }
     if (topic[0] != '\0' && why != NULL) {
@@ -114,7 +112,7 @@ bool table_run_set_aside(struct table_run *table_run, size_t record, const char 
                        why);
     }
     input->fate = RECORD_SET_ASIDE;
-    batch_run_add_aside(run, record, reason);
+    batch_run_add_aside(run, record, table_run->row.fault);
     return true;
 }
 
@@ -157,7 +155,7 @@ static bool table_run_judge_retried(struct table_run *table_run, const struct ch
     later_events_judge(table_run->run->later, record,
                        is_paired ? table_run->order[at + 1] : SIZE_MAX,
                        change->is_debezium || drift_is_known(&topic->drift), topic->target->def,
-                       &table_run->targets->config->table, &table_run->row);
+                       table_run->settings, &table_run->row);
     return table_run->row.fault[0] == '\0';
 }
 
@@ -192,16 +190,24 @@ static bool table_run_observe(struct table_run *table_run, struct topic_target *
                            !table_run->is_dry && !config->group_share, &table_run->row);
 }
 
+/* For a dry run: the event is older than the source's last migration. */
+static bool topic_is_newer_than(const struct topic_target *topic, const struct change *change)
+{
+    const int64_t time_ms = change->is_debezium ? change_source(change)->position.at.time_ms : 0;
+
+    return time_ms > 0 && time_ms < topic->drift.source.since.time_ms;
+}
+
 /* Writes the record's row, or sets the record aside. Once DDL is needed the run will be rolled
  * back, so later records only add their missing columns. */
 static bool table_run_take(struct table_run *table_run, struct change *change, size_t at,
                            struct err *err)
 {
     size_t record = table_run->order[at];
-    struct target *target = table_run_target(table_run, record);
-    struct row *row = &table_run->row;
-    const struct table_settings *settings = &table_run->targets->config->table;
     struct topic_target *topic = table_run_topic(table_run, record);
+    struct target *target = topic->target;
+    struct row *row = &table_run->row;
+    const struct table_settings *settings = table_run->settings;
     bool is_usual = target->def != NULL && row_match_usual(row, target->def, change);
     bool fits;
 
@@ -211,7 +217,7 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     if ((!is_usual && !target_takes_form(target, settings, change, row)) ||
         (topic->map != NULL && !exclusion_check(topic->map, change, &topic->drift.source, row)) ||
         !table_run_observe(table_run, topic, change)) {
-        return table_run_set_aside(table_run, record, row->fault, err);
+        return table_run_set_aside(table_run, record, err);
     }
     if (table_run_ends_before(table_run, change, record)) {
         return true;
@@ -253,7 +259,7 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     }
     if (row->fault[0] != '\0') {
         alter_warn(&target->alter, target->def, true);
-        return table_run_set_aside(table_run, record, row->fault, err);
+        return table_run_set_aside(table_run, record, err);
     }
     target->has_run_fields |= yyjson_obj_size(change->row.json) > 0;
     target->is_headers_told = target->is_headers_told ||
@@ -262,12 +268,6 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
         row_keep_usual(row, target->def, change);
     }
     return true;
-}
-
-/* The record may fit once its table is altered. */
-static bool table_run_may_alter(const struct table_run *table_run, const struct change *change)
-{
-    return table_run->targets->config->table.alter_columns && change->is_debezium;
 }
 
 /* A record that doesn't fit must not affect the order of the others. In change_order it would, if
@@ -291,10 +291,11 @@ static bool table_run_prefilter(struct table_run *table_run, struct err *err)
             next->timestamp_ms < items[i].timestamp_ms &&
             table_run_target(table_run, i)->def != NULL) {
             table_run_read(table_run, &change, i);
-            if (!table_run_may_alter(table_run, &change) &&
+            /* A change event may fit once its table is altered. */
+            if (!(table_run->settings->alter_columns && change.is_debezium) &&
                 !table_run_make_row(table_run, &change, i, false) &&
                 !table_run->row.is_table_fault) {
-                ok = table_run_set_aside(table_run, i, table_run->row.fault, err);
+                ok = table_run_set_aside(table_run, i, err);
             }
             change_deinit(&change);
         }
@@ -335,6 +336,7 @@ bool table_run_init(struct table_run *table_run, struct output_table *table, str
     *table_run = (struct table_run){.sqlite = table->sqlite,
                                     .run = run,
                                     .targets = targets,
+                                    .settings = &targets->config->table,
                                     .resets = &table->resets,
                                     .is_dry = table->is_dry};
     table_run->inputs = mem_array(definition->input_count, sizeof(*table_run->inputs));

@@ -20,7 +20,7 @@ bool table_run_refuse_guess(struct table_run *table_run, const struct target *ta
         "for them. Create the table or the column with the source's types, and add the word "
         "debezium to output.table.types. Or let the connector write JSON with schemas, or Avro",
         target->name, target->ddl.untyped);
-    return table_run_set_aside(table_run, record, table_run->row.fault, err);
+    return table_run_set_aside(table_run, record, err);
 }
 
 /* The batch will end before this record. */
@@ -89,7 +89,7 @@ void table_run_note_extras(struct table_run *table_run, const struct topic_targe
 {
     struct target *target = topic->target;
     const struct row *row = &table_run->row;
-    const struct table_settings *settings = &table_run->targets->config->table;
+    const struct table_settings *settings = table_run->settings;
 
     if (table_run_meet_renamed_key(table_run, topic, change)) {
         return;
@@ -157,9 +157,9 @@ bool table_run_note_missing(struct table_run *table_run, struct target *target,
     if (config->table.create_tables && config->table.key == TABLE_KEY_KEY && !dialect->is_ledger &&
         (map == NULL || map->key_fields.count == 0) && change_writes_row(change) &&
         change->key.text.size > 0 && change->key.text.at[0] == '\0') {
-        return table_run_set_aside(
-            table_run, record,
-            "key: begins like a schema registry's id or a binary number: set key.format", err);
+        row_refuse(&table_run->row, "key",
+                   "begins like a schema registry's id or a binary number: set key.format");
+        return table_run_set_aside(table_run, record, err);
     }
     if (!append_check_format(config, change, err)) {
         return err_about(err, table_run_topic(table_run, record)->topic);
@@ -171,7 +171,7 @@ bool table_run_note_missing(struct table_run *table_run, struct target *target,
                                "key. For a log of changes in each of the job's tables, set: "
                                "output.table.key = none",
                                target->name);
-        return table_run_set_aside(table_run, record, table_run->row.fault, err);
+        return table_run_set_aside(table_run, record, err);
     }
     missing = ddl_add_change(&target->ddl, dialect, map, &config->table, change);
     ddl_add_origin(&target->ddl, dialect, map, &config->table, change, target->topics.count > 1);
@@ -191,7 +191,7 @@ bool table_run_note_missing(struct table_run *table_run, struct target *target,
                        ? "missing"
                        : "no JSON object with fields, of which a table could be created");
     }
-    return table_run_set_aside(table_run, record, table_run->row.fault, err);
+    return table_run_set_aside(table_run, record, err);
 }
 
 /* ---- a snapshot that would double the rows ---- */

@@ -12,13 +12,6 @@ void output_table_make_dry(struct output_table *table)
     table->is_dry = true;
 }
 
-bool topic_is_newer_than(const struct topic_target *topic, const struct change *change)
-{
-    const int64_t time_ms = change->is_debezium ? change_source(change)->position.at.time_ms : 0;
-
-    return time_ms > 0 && time_ms < topic->drift.source.since.time_ms;
-}
-
 bool output_table_note_later(struct output_table *table, struct batch_run *run, struct err *err)
 {
     struct table_run table_run;
@@ -43,7 +36,7 @@ bool output_table_note_later(struct output_table *table, struct batch_run *run, 
 static bool table_run_preview(struct table_run *table_run, struct change *change, size_t record,
                               struct err *err)
 {
-    const struct table_settings *settings = &table_run->targets->config->table;
+    const struct table_settings *settings = table_run->settings;
     struct topic_target *topic = targets_find_topic(table_run->targets, change->topic);
     const char *fault = records_raw(table_run->run->records, change->record).fault;
     struct row *row = &table_run->row;

@@ -27,6 +27,7 @@ struct table_run {
     struct sqlite_tables *sqlite; /* NULL = the rows are for PostgreSQL */
     struct batch_run *run;
     struct targets *targets;
+    const struct table_settings *settings;
     struct resets *resets;
     struct topic_target **inputs; /* of each input topic */
     struct row row;
@@ -61,12 +62,8 @@ void table_run_read(const struct table_run *table_run, struct change *change, si
 bool table_run_make_row(struct table_run *table_run, struct change *change, size_t record,
                         bool is_matched);
 
-/* Sets the record aside. Fails instead if the row has a fault of the whole table. */
-MUST_CHECK bool table_run_set_aside(struct table_run *table_run, size_t record, const char *reason,
-                                    struct err *err);
-
-/* For a dry run: the event is older than the source's last migration. */
-bool topic_is_newer_than(const struct topic_target *topic, const struct change *change);
+/* Sets the record aside, for the row's `fault`. Fails instead if that is of the whole table. */
+MUST_CHECK bool table_run_set_aside(struct table_run *table_run, size_t record, struct err *err);
 
 /* Makes table->run, and does all that comes before the first record is taken. Also after a failure
  * the caller frees the run. */

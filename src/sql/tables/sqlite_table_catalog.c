@@ -98,14 +98,14 @@ void sqlite_tables_close(struct sqlite_tables *tables)
     free(tables);
 }
 
-/* How many columns the text gives `table`; 0 = the text doesn't define it. *other_out: the name of
- * another table that the text defines, for the caller to free; NULL = none. */
+/* How many columns the text gives `table`; 0 = the text doesn't define it. Unless `other_out` is
+ * NULL, a *other_out that is NULL gets the name of another table that the text defines, if there is
+ * one. The caller frees that name. */
 static size_t text_count_columns(const char *text, const char *table, char **other_out)
 {
     struct sql_piece statement;
     size_t count = 0;
 
-    *other_out = NULL;
     while (statement = sql_statement(&text), statement.at < statement.end) {
         struct sql_columns columns = {0};
         struct sql_create create;
@@ -113,23 +113,13 @@ static size_t text_count_columns(const char *text, const char *table, char **oth
         sql_create_read(statement, &create);
         if (sql_is(create.kind, "TABLE") && strcasecmp(create.name, table) == 0) {
             count = sql_columns_read(create.rest, &columns) ? columns.columns : 0;
-        } else if (sql_is(create.kind, "TABLE") && *other_out == NULL) {
+        } else if (sql_is(create.kind, "TABLE") && other_out != NULL && *other_out == NULL) {
             *other_out = mem_text(create.name);
         }
         free(columns.items);
         free(create.name);
     }
     return count;
-}
-
-/* True: the user's SQL has a CREATE TABLE for that table. */
-static bool sqlite_table_is_in_text(const struct user_sql *sql, const char *table)
-{
-    char *other;
-    size_t count = text_count_columns(sql->text, table, &other);
-
-    free(other);
-    return count > 0;
 }
 
 /* ---- a table of the ledger ---- */
@@ -179,8 +169,7 @@ static bool catalog_read(const struct sqlite_tables *tables, const char *table,
     struct ledger *ledger = sql->ledger;
     struct buffer json = {0};
     char *name = sqlite_table_quote(table);
-    char *other;
-    int64_t columns = (int64_t)text_count_columns(sql->text, table, &other);
+    int64_t columns = (int64_t)text_count_columns(sql->text, table, NULL);
     bool ok;
 
     if (columns == 0 || tables->targets->config->table.create_columns) {
@@ -203,7 +192,6 @@ static bool catalog_read(const struct sqlite_tables *tables, const char *table,
                                          "output.table: the definition of %s can't be read", table);
     }
     buffer_deinit(&json);
-    free(other);
     free(name);
     return ok;
 }
@@ -251,7 +239,7 @@ bool sqlite_table_describe(struct sqlite_tables *tables, const char *table,
         def->pads_times = text != NULL && strstr(text, DDL_PADS_TIMES) != NULL;
         def->form = catalog_has_whole_keys(ledger, def) ? FORM_WHOLE_KEY : 0;
         def->may_replace_columns =
-            !sqlite_table_is_in_text(tables->sql, table) &&
+            text_count_columns(tables->sql->text, table, NULL) == 0 &&
             !catalog_finds(ledger, sqlite3_mprintf("SELECT 1 FROM sqlite_schema WHERE type = "
                                                    "'trigger' AND tbl_name = %Q COLLATE NOCASE",
                                                    table));
@@ -342,7 +330,7 @@ static bool catalog_doubt_table(const struct sqlite_tables *tables, const struct
     char *why = target->has_upsert ? mem_print(TARGET_IS_LATE ". To read all topics again: %s",
                                                advice_command("restart-from-beginning").text)
                                    : NULL;
-    char *other;
+    char *other = NULL;
     bool ok = true;
 
     (void)text_count_columns(sql->text, target->name, &other);

@@ -64,6 +64,16 @@ const struct source_field *source_table_field(const struct source_table *source,
     return NULL;
 }
 
+size_t source_table_count_common(const struct source_table *a, const struct source_table *b)
+{
+    size_t common = 0;
+
+    for (size_t i = 0; i < a->count; i++) {
+        common += source_table_field(b, a->fields[i].name) != NULL ? 1 : 0;
+    }
+    return common;
+}
+
 bool source_names_differ(const char *a, const char *b)
 {
     return a[0] != '\0' && b[0] != '\0' && strcmp(a, b) != 0;

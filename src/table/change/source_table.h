@@ -71,6 +71,9 @@ void source_table_deinit(struct source_table *source);
 /* NULL = it has no field of that name. */
 const struct source_field *source_table_field(const struct source_table *source, const char *name);
 
+/* How many of the fields of `a` are in `b`, too. */
+size_t source_table_count_common(const struct source_table *a, const struct source_table *b);
+
 static inline bool source_position_is_after(struct source_position a, struct source_position b)
 {
     return a.time_ms != b.time_ms ? a.time_ms > b.time_ms : a.order > b.order;

@@ -7,13 +7,6 @@
 #include "protocol/packed_headers.h"
 #include "table/value/cell_fit.h"
 
-void headers_define(struct table_def *def, const struct table_settings *settings)
-{
-    if (settings->headers == TABLE_HEADERS_STORE) {
-        table_def_take_column(def, FROM_HEADERS);
-    }
-}
-
 /* ---- as JSON ---- */
 
 /* Takes headers from *rest up to the next one of that name. False: there is none. */

@@ -9,9 +9,6 @@
 
 #include "table/value/cell.h"
 
-/* For a new definition: finds kafka_headers, if the setting asks for it. */
-void headers_define(struct table_def *def, const struct table_settings *settings);
-
 /* True: the setting asks for the column, and the table lacks it. */
 static inline bool headers_need_column(const struct table_def *def,
                                        const struct table_settings *settings)

@@ -23,8 +23,8 @@ struct version_sql {
     char *is_text;
     char *digits; /* a row value that sorts as the number does */
     char *is_time;
-    char
-        *time; /* the same for a time. Its fraction stands apart: neither database keeps 9 digits */
+    /* The same for a time. Its fraction stands apart: neither database keeps 9 digits. */
+    char *time;
 };
 
 static struct version_sql version_sql_new(const struct version_guard *guard, const char *table)

@@ -236,9 +236,7 @@ static void drift_compare_fields(struct drift *drift, struct source_table *now)
             (strlist_has(&old->key, field->name) || (before != NULL && before->has_left_key));
         if (before == NULL) {
             may_be_renamed = true;
-            if (!strlist_has(&drift->new_fields, field->name)) {
-                strlist_add(&drift->new_fields, mem_text(field->name));
-            }
+            strlist_add_once(&drift->new_fields, mem_text(field->name));
             if (field->is_required || field->has_default) {
                 names_add_field(&added, drift, field->name);
             }
@@ -291,9 +289,8 @@ static void drift_compare_columns(struct drift *drift, const struct source_table
         const struct source_field *field = &now->fields[i];
 
         if (def != NULL &&
-            table_def_field_column(def, field->name, strlen(field->name), i) == NULL &&
-            !strlist_has(&drift->new_fields, field->name)) {
-            strlist_add(&drift->new_fields, mem_text(field->name));
+            table_def_field_column(def, field->name, strlen(field->name), i) == NULL) {
+            strlist_add_once(&drift->new_fields, mem_text(field->name));
         }
         if ((field->is_required || field->has_default) &&
             strlist_has(&drift->new_fields, field->name)) {
@@ -464,16 +461,14 @@ static void drift_compare_tables(struct drift *drift, const struct change *chang
     struct source_table *source = &drift->source;
     uint64_t shape = shape_of(change, row);
     struct source_table other;
-    size_t common = 0;
+    size_t common;
 
     if (source->mixes_tables || shape == drift->shape || shape == drift->other_shape) {
         return;
     }
     drift->other_shape = shape;
     other = source_of_event(change, row, change_source(change));
-    for (size_t i = 0; i < other.count; i++) {
-        common += source_table_field(source, other.fields[i].name) != NULL ? 1 : 0;
-    }
+    common = source_table_count_common(&other, source);
     if (common < source->count && common < other.count) {
         source->mixes_tables = drift->has_changed = true;
         strlist_add(

@@ -8,16 +8,6 @@
 
 #include <ctype.h>
 
-static size_t sources_count_common(const struct source_table *a, const struct source_table *b)
-{
-    size_t common = 0;
-
-    for (size_t i = 0; i < a->count; i++) {
-        common += source_table_field(b, a->fields[i].name) != NULL ? 1 : 0;
-    }
-    return common;
-}
-
 /* `root`: the beginning of the topic's name. The root's topic has only the snapshot, so it may lack
  * a migration. If the job can't know the root's fields, it takes a number for a sign. */
 static bool topic_may_be_partition(const struct targets *targets, const struct topic_target *topic,
@@ -29,7 +19,7 @@ static bool topic_may_be_partition(const struct targets *targets, const struct t
         const struct source_table *other = &targets->topics[i]->drift.source;
 
         if (strcmp(targets->topics[i]->topic, root) == 0) {
-            const size_t common = sources_count_common(own, other);
+            const size_t common = source_table_count_common(own, other);
 
             return other->count > 0
                        ? common == other->count || common == own->count
@@ -44,7 +34,7 @@ static bool topic_may_be_partition(const struct targets *targets, const struct t
 static bool source_may_be_renamed(const struct source_table *own, const struct source_table *old,
                                   const struct change *change)
 {
-    const size_t common = sources_count_common(own, old);
+    const size_t common = source_table_count_common(own, old);
 
     if (old->count == 0 || source_names_differ(own->prefix, old->prefix) ||
         (!source_names_differ(own->table, old->table) &&

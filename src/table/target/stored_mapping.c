@@ -165,15 +165,9 @@ struct moves {
     const struct targets *targets; /* of `now` */
     struct targets *old_targets;
     const char *topic;
-    struct table_def *def; /* of the topic's table */
-    struct strlist statements;
+    struct table_def *def;     /* of the topic's table */
+    struct strlist statements; /* several topics may ask for the same one */
 };
-
-/* Takes the statement. Several topics may ask for the same one. */
-static void moves_add(struct moves *moves, char *statement)
-{
-    strlist_add_once(&moves->statements, statement);
-}
 
 static const struct column *moves_column_of(const struct moves *moves, const struct config *config,
                                             const char *field)
@@ -261,8 +255,8 @@ static bool moves_check_column(struct moves *moves, const struct column *column,
             "another. Do that in two starts: first give its field a column with a new name",
             column->name, def->name);
     } else if (is_left) {
-        moves_add(
-            moves,
+        strlist_add_once(
+            &moves->statements,
             mem_print("ALTER TABLE %s RENAME COLUMN %s TO %s;%s", def->root_name, column->sql_name,
                       quoted,
                       other == NULL ? "" : " -- both exist: first drop or rename one of them"));
@@ -286,14 +280,16 @@ static bool moves_add_table(struct moves *moves, const struct target *old, const
             old->name);
     }
     if (strcmp(old->sql_name + old_prefix, name) != 0) {
-        moves_add(moves,
-                  mem_print("ALTER TABLE %s RENAME TO %s;%s", old->sql_name, name,
-                            is_taken ? " -- both exist: first drop or rename one of them" : ""));
+        strlist_add_once(
+            &moves->statements,
+            mem_print("ALTER TABLE %s RENAME TO %s;%s", old->sql_name, name,
+                      is_taken ? " -- both exist: first drop or rename one of them" : ""));
     }
     if (old->schema != NULL && now->schema != NULL && strcmp(old->schema, now->schema) != 0) {
-        moves_add(moves, mem_print("CREATE SCHEMA IF NOT EXISTS %s;", now->schema));
-        moves_add(moves,
-                  mem_print("ALTER TABLE %s.%s SET SCHEMA %s;", old->schema, name, now->schema));
+        strlist_add_once(&moves->statements,
+                         mem_print("CREATE SCHEMA IF NOT EXISTS %s;", now->schema));
+        strlist_add_once(&moves->statements, mem_print("ALTER TABLE %s.%s SET SCHEMA %s;",
+                                                       old->schema, name, now->schema));
     }
     return true;
 }

@@ -253,7 +253,9 @@ bool target_define(struct targets *targets, struct target *target, struct table_
         jdbc_define(def, &targets->config->table);
         soft_delete_define(def, &targets->config->table);
         append_define(def, &targets->config->table);
-        headers_define(def, &targets->config->table);
+        if (targets->config->table.headers == TABLE_HEADERS_STORE) {
+            table_def_take_column(def, FROM_HEADERS);
+        }
     }
     alter_reset(&target->alter);
     table_def_inherit(def, target->def);
