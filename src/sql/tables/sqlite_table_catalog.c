@@ -13,7 +13,6 @@
 
 #include <ctype.h>
 #include <strings.h>
-#include <yyjson.h>
 
 static const char RECORD_COLUMNS[] = " (\n    kafka_topic TEXT NOT NULL,\n"
                                      "    kafka_partition INTEGER NOT NULL,\n"

@@ -401,10 +401,10 @@ static yyjson_val *change_route_key(struct change *change, yyjson_val *key)
 /* The header is JSON, with or without Connect's envelope, whatever the key's format is. */
 static void change_read_new_key(struct change *change)
 {
-    struct bytes text;
+    const struct bytes text = change_header(change->record, "newkey");
     yyjson_val *json;
 
-    if (!find_header(change->record->headers, "newkey", &text) || text.size <= 0) {
+    if (text.size <= 0) {
         return;
     }
     json = change_keep(change, change_parse(change, text, 0));

@@ -7,7 +7,6 @@
 #include "protocol/rows.h"
 #include "table/value/cell_fit.h"
 #include "table/def/table_form.h"
-#include "table/ddl/ddl.h"
 
 #include <yyjson.h>
 

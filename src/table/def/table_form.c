@@ -1,5 +1,6 @@
 #include "table/def/table_form.h"
 
+#include "base/count.h"
 #include "table/def/table_def.h"
 
 #include <string.h>
@@ -20,18 +21,17 @@ static const char *const PARTITIONED_WORDS[] = {
 
 bool table_form_parse(const char *words, unsigned *form_out)
 {
-    enum { COUNT = sizeof(FORM_WORDS) / sizeof(FORM_WORDS[0]) };
     unsigned form = 0;
 
     for (const char *at = words; *at != '\0'; at += strspn(at, " ")) {
         const size_t size = strcspn(at, " ");
         unsigned bit = 0;
 
-        while (bit < COUNT &&
+        while (bit < COUNT(FORM_WORDS) &&
                (strlen(FORM_WORDS[bit]) != size || memcmp(at, FORM_WORDS[bit], size) != 0)) {
             bit++;
         }
-        if (bit == COUNT) {
+        if (bit == COUNT(FORM_WORDS)) {
             return false;
         }
         form |= 1U << bit;

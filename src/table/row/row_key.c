@@ -69,6 +69,12 @@ const struct source_field *row_source_field(const struct source_table *source,
     return NULL;
 }
 
+static bool key_has_source(const struct table_def *def, const struct table_key *key,
+                           enum column_source source)
+{
+    return table_def_key_has(def, key, def->parts[source]);
+}
+
 static bool key_is_generated(const struct table_def *def, const struct table_key *key)
 {
     for (size_t i = 0; i < key->count; i++) {
@@ -99,8 +105,7 @@ static const char *key_surplus_field(const struct row_builder *builder, const st
     const struct table_def *def = builder->def;
     yyjson_obj_iter names = yyjson_obj_iter_with(builder->change->key.json);
 
-    if (table_def_key_has(def, key, def->parts[FROM_KEY]) ||
-        (key->count == 1 && (def->form & FORM_WHOLE_KEY))) {
+    if (key_has_source(def, key, FROM_KEY) || (key->count == 1 && (def->form & FORM_WHOLE_KEY))) {
         return NULL;
     }
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
@@ -141,10 +146,9 @@ static const struct table_key *key_of_a_record(const struct row_builder *builder
                                                const struct table_key *primary)
 {
     const struct table_def *def = builder->def;
-    bool tells_topic =
-        builder->source->is_one_topic || table_def_key_has(def, primary, def->parts[FROM_TOPIC]);
-    bool tells_partition = builder->source->is_one_partition ||
-                           table_def_key_has(def, primary, def->parts[FROM_PARTITION]);
+    bool tells_topic = builder->source->is_one_topic || key_has_source(def, primary, FROM_TOPIC);
+    bool tells_partition =
+        builder->source->is_one_partition || key_has_source(def, primary, FROM_PARTITION);
 
     if (def->dialect->is_ledger || key_is_generated(def, primary)) {
         return NULL;
@@ -308,8 +312,7 @@ bool row_builder_is_log(const struct row_builder *builder)
     const struct table_key *primary = table_def_primary(def);
 
     return builder->source->settings->key == TABLE_KEY_NONE || def->parts[FROM_VALUE] != NULL ||
-           table_def_find(def, "op") != NULL ||
-           table_def_key_has(def, primary, def->parts[FROM_OFFSET]);
+           table_def_find(def, "op") != NULL || key_has_source(def, primary, FROM_OFFSET);
 }
 
 bool row_builder_is_of_debezium(const struct row_builder *builder)
@@ -332,10 +335,8 @@ const struct table_key *row_usual_key(const struct table_def *def,
     if (settings->key == TABLE_KEY_NONE || primary == NULL) {
         return NULL;
     }
-    return key_is_generated(def, primary) ||
-                   table_def_key_has(def, primary, def->parts[FROM_OFFSET])
-               ? NULL
-               : primary;
+    return key_is_generated(def, primary) || key_has_source(def, primary, FROM_OFFSET) ? NULL
+                                                                                       : primary;
 }
 
 bool row_builder_choose_key(struct row_builder *builder)
@@ -363,8 +364,7 @@ bool row_builder_choose_key(struct row_builder *builder)
                                 builder->def->name);
     }
     builder->finding = row->key != NULL ? FIND_BY_KEY : FIND_NOTHING;
-    if (primary != NULL &&
-        table_def_key_has(builder->def, primary, builder->def->parts[FROM_OFFSET])) {
+    if (primary != NULL && key_has_source(builder->def, primary, FROM_OFFSET)) {
         row->key = key_of_a_record(builder, primary);
     } else if (row->key != NULL) {
         return check_surplus_field(builder);

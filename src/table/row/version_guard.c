@@ -5,9 +5,13 @@
 
 #include "base/strbuf.h"
 
-/* IS NOT FALSE: a row that another program has written may have NULL in the column. */
+/* IS NOT FALSE: a row that another program has written may have NULL in the column. If `column` is
+ * NULL, the record always wins. */
 static char *version_guard_not_lower(const struct column *column, const char *values)
 {
+    if (column == NULL) {
+        return mem_text("true");
+    }
     return mem_print("(%s.%s >= t.%s) IS NOT FALSE", values, column->sql_name, column->sql_name);
 }
 
@@ -115,11 +119,15 @@ static char *version_guard_not_older(const struct version_guard *guard, const ch
 
 /* ---- conditions ---- */
 
-/* True in SQL if the record and the row are from one partition. The table must have
- * kafka_partition. */
-static char *version_guard_same_partition(const struct version_guard *guard, const char *values)
+/* `within` decides if the record and the row are from one partition, and else kafka_timestamp does.
+ * Either column may be NULL. The table must have kafka_partition. */
+static char *version_guard_by(const struct version_guard *guard, const struct column *within,
+                              const char *values)
 {
+    char *first = version_guard_not_lower(within, values);
+    char *second = version_guard_not_lower(guard->parts[FROM_TIMESTAMP], values);
     struct buffer same = {0};
+    char *both;
 
     for (enum column_source source = FROM_TOPIC; source <= FROM_PARTITION; source++) {
         const struct column *column = guard->parts[source];
@@ -128,20 +136,8 @@ static char *version_guard_same_partition(const struct version_guard *guard, con
             strbuf_list(&same, " AND ", "%s.%s = t.%s", values, column->sql_name, column->sql_name);
         }
     }
-    return strbuf_take(&same);
-}
-
-/* `within`, `between`: the column that decides within a partition, and between two partitions. NULL
- * = the record always wins. */
-static char *version_guard_by(const struct version_guard *guard, const struct column *within,
-                              const struct column *between, const char *values)
-{
-    char *same = version_guard_same_partition(guard, values);
-    char *first = within == NULL ? mem_text("true") : version_guard_not_lower(within, values);
-    char *second = between == NULL ? mem_text("true") : version_guard_not_lower(between, values);
-    char *both = mem_print("CASE WHEN %s THEN %s ELSE %s END", same, first, second);
-
-    free(same);
+    both = mem_print("CASE WHEN %s THEN %s ELSE %s END", strbuf_text(&same), first, second);
+    buffer_deinit(&same);
     free(first);
     free(second);
     return both;
@@ -153,7 +149,7 @@ static char *version_guard_for_retry(const struct version_guard *guard, const ch
     const struct column *timestamp = guard->parts[FROM_TIMESTAMP];
 
     if (offset != NULL && guard->parts[FROM_PARTITION] != NULL) {
-        return version_guard_by(guard, offset, timestamp, values);
+        return version_guard_by(guard, offset, values);
     }
     if (offset != NULL && guard->is_one_partition) {
         return version_guard_not_lower(offset, values);
@@ -182,10 +178,9 @@ bool version_guard_knows_age(struct column *const *parts, bool is_one_partition)
 static char *version_guard_for_retried_version(const struct version_guard *guard,
                                                const char *values)
 {
-    const struct column *deleted = guard->parts[FROM_DELETED];
     char *not_lower = version_guard_not_older(guard, values);
     char *is_higher = version_guard_compare(guard, values, ">");
-    char *is_alive = deleted == NULL ? mem_text("true") : version_guard_not_lower(deleted, values);
+    char *is_alive = version_guard_not_lower(guard->parts[FROM_DELETED], values);
     char *is_later = version_guard_for_retry(guard, values);
     const char *without_columns = guard->is_judged ? "true" : is_alive; /* no delete has followed */
     char *all = mem_print("(%s AND ((%s AND %s) OR %s))", not_lower, is_higher, is_alive,
@@ -222,7 +217,7 @@ char *version_guard_for_write(const struct version_guard *guard, const char *val
         return version_guard_for_retried_write(guard, values);
     }
     if (guard->parts[FROM_PARTITION] != NULL && guard->parts[FROM_TIMESTAMP] != NULL) {
-        return version_guard_by(guard, NULL, guard->parts[FROM_TIMESTAMP], values);
+        return version_guard_by(guard, NULL, values);
     }
     return NULL;
 }
@@ -240,9 +235,7 @@ char *version_guard_for_delete(const struct version_guard *guard, const char *va
     if (guard->is_retry) {
         return version_guard_for_retry(guard, values);
     }
-    return version_guard_spares_newer(guard)
-               ? version_guard_by(guard, NULL, guard->parts[FROM_TIMESTAMP], values)
-               : NULL;
+    return version_guard_spares_newer(guard) ? version_guard_by(guard, NULL, values) : NULL;
 }
 
 char *version_guard_for_truncate(const struct version_guard *guard, const char *values)

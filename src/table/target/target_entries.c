@@ -5,7 +5,6 @@
 #include "base/log.h"
 #include "base/strlist.h"
 #include "config/config_mapping.h"
-#include "config/config_match.h"
 
 enum { ENTRIES_WAIT_MS = 60000 }; /* meanwhile a misspelt entry excludes nothing */
 
