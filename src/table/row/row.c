@@ -71,8 +71,8 @@ bool row_refuse_schema_id(struct row *row, const struct change_part *part, const
     if (part->text.size <= 0 || part->text.at[0] != '\0') {
         return false;
     }
-    snprintf(row->fault, ROW_FAULT_SIZE,
-             "%s: begins with a schema registry's id: %s.format = registry reads it", name, name);
+    row_refuse(row, name, "begins with a schema registry's id: %s.format = registry reads it",
+               name);
     return true;
 }
 
