@@ -7,6 +7,7 @@
  *     ON CONFLICT (id) DO UPDATE SET cents = excluded.cents */
 #include "postgres/postgres_writer.h"
 
+#include "base/count.h"
 #include "base/strbuf.h"
 #include "table/row/row.h"
 
@@ -21,6 +22,8 @@ struct lists {
     struct buffer names, values, keys, same_key, new_key, has_new_key;
     struct buffer excluded, updates, equal, deleted, copied, from_copy;
     struct buffer same_wider_key; /* same_key, and the columns that widen it */
+    struct buffer rows;           /* a subquery with the rows of the arrays */
+    struct buffer new_rows;       /* of a move: the same for the second set of arrays */
     bool overrides;               /* an identity gets values */
     bool may_update;
 };
@@ -145,13 +148,13 @@ static void lists_init(struct lists *lists, const struct postgres_writer *writer
 
 static void lists_deinit(struct lists *lists)
 {
-    struct buffer *all[] = {&lists->names,         &lists->values,  &lists->keys,
-                            &lists->same_key,      &lists->new_key, &lists->has_new_key,
-                            &lists->excluded,      &lists->updates, &lists->equal,
-                            &lists->deleted,       &lists->copied,  &lists->from_copy,
-                            &lists->same_wider_key};
+    struct buffer *all[] = {&lists->names,          &lists->values,  &lists->keys,
+                            &lists->same_key,       &lists->new_key, &lists->has_new_key,
+                            &lists->excluded,       &lists->updates, &lists->equal,
+                            &lists->deleted,        &lists->copied,  &lists->from_copy,
+                            &lists->same_wider_key, &lists->rows,    &lists->new_rows};
 
-    for (size_t i = 0; i < sizeof(all) / sizeof(all[0]); i++) {
+    for (size_t i = 0; i < COUNT(all); i++) {
         buffer_deinit(all[i]);
     }
 }
@@ -172,11 +175,12 @@ static void add_into(struct buffer *text, const struct postgres_writer *writer,
                lists->overrides ? " OVERRIDING SYSTEM VALUE" : "");
 }
 
+/* `rows`: a subquery, or the name of one. */
 static void add_insert(struct buffer *text, const struct postgres_writer *writer,
-                       const struct lists *lists)
+                       const struct lists *lists, const char *rows)
 {
     add_into(text, writer, lists);
-    strbuf_add(text, "%s FROM ", lists->values.at);
+    strbuf_add(text, "%s FROM %s s", lists->values.at, rows);
 }
 
 /* Without subqueries PostgreSQL plans the statement in half the time, which counts with many
@@ -197,9 +201,7 @@ static void add_insert_of_all(struct buffer *text, const struct postgres_writer 
         }
     }
     if (needs_source) {
-        add_insert(text, writer, lists);
-        add_source(text, writer, 1);
-        strbuf_add(text, " s");
+        add_insert(text, writer, lists, lists->rows.at);
     } else {
         add_into(text, writer, lists);
         strbuf_add(text, "%s", casts.at);
@@ -241,6 +243,10 @@ static void add_write(struct buffer *text, const struct postgres_writer *writer,
     }
 }
 
+/* Each has a %c for a flag. */
+#define FLAG_POSITION      "strpos(" FLAGS ", '%c')"
+#define NEW_ROWS_WITH_FLAG " FROM oncesink_new WHERE " FLAG_POSITION " > 0"
+
 /* ON CONFLICT checks the new row before it searches for an old one, and doesn't work with a
  * deferrable key. This statement fails if a new row needs a value that only an old row could
  * have (FLAG_UNAVAILABLE). */
@@ -254,8 +260,7 @@ static void add_merge(struct buffer *text, const struct postgres_writer *writer,
     bool asks_update = !def->postgres.takes_copy && guard == NULL && lists->updates.size > 0;
 
     assert(writer_has_key(writer));
-    strbuf_add(text, "WITH oncesink_rows AS ");
-    add_source(text, writer, 1);
+    strbuf_add(text, "WITH oncesink_rows AS %s", lists->rows.at);
     if (lists->updates.size > 0) {
         strbuf_add(text,
                    ", oncesink_updated AS (UPDATE %s t SET %s FROM oncesink_rows s WHERE %s AND "
@@ -269,22 +274,19 @@ static void add_merge(struct buffer *text, const struct postgres_writer *writer,
                asks_update ? "oncesink_updated" : table, lists->same_key.at);
     free(guard);
     free(table);
-    add_insert(text, writer, lists);
+    add_insert(text, writer, lists, "oncesink_new");
     strbuf_add(text,
-               "oncesink_new s WHERE strpos(coalesce(" FLAGS ", ''), '%c') = 0 AND "
-               "strpos(coalesce(" FLAGS ", ''), '%c') = 0) "
-               "SELECT " RAISE("strpos(" FLAGS ", '%c')") " FROM oncesink_new WHERE strpos(" FLAGS
-                                                          ", '%c') > 0",
-               FLAG_UNAVAILABLE, FLAG_OBSOLETE, FLAG_UNAVAILABLE, FLAG_UNAVAILABLE);
+               " WHERE strpos(coalesce(" FLAGS ", ''), '%c') = 0 AND "
+               "strpos(coalesce(" FLAGS ", ''), '%c') = 0) ",
+               FLAG_UNAVAILABLE, FLAG_OBSOLETE);
+    strbuf_add(text, "SELECT " RAISE(FLAG_POSITION) NEW_ROWS_WITH_FLAG, FLAG_UNAVAILABLE,
+               FLAG_UNAVAILABLE);
     if (writer->from->rows->roles == NULL) {
-        strbuf_add(text,
-                   " UNION SELECT -strpos(" FLAGS ", '%c') FROM oncesink_new WHERE strpos(" FLAGS
-                   ", '%c') > 0",
-                   FLAG_PLACEHOLDER, FLAG_PLACEHOLDER);
+        strbuf_add(text, " UNION SELECT -" FLAG_POSITION NEW_ROWS_WITH_FLAG, FLAG_PLACEHOLDER,
+                   FLAG_PLACEHOLDER);
     }
     if (writer->has_updates) {
-        strbuf_add(text, " UNION SELECT NULL FROM oncesink_new WHERE strpos(" FLAGS ", '%c') > 0",
-                   FLAG_UPDATE);
+        strbuf_add(text, " UNION SELECT NULL" NEW_ROWS_WITH_FLAG, FLAG_UPDATE);
     }
 }
 
@@ -303,8 +305,7 @@ static void add_deletion(struct buffer *text, const struct postgres_writer *writ
     } else {
         strbuf_add(text, "DELETE FROM %s%s t USING ", only, writer->def->name);
     }
-    add_source(text, writer, 1);
-    strbuf_add(text, " s WHERE %s", which == NULL ? "true" : which);
+    strbuf_add(text, "%s s WHERE %s", lists->rows.at, which == NULL ? "true" : which);
     if (which == NULL) {
         add_condition(text, "AND", version_guard_for_truncate(&writer->guard, "s"));
     }
@@ -320,10 +321,9 @@ static void add_deletion_of_equal(struct buffer *text, const struct postgres_wri
 {
     const struct column *deleted = writer->guard.parts[FROM_DELETED];
 
-    strbuf_add(text, "WITH oncesink_found AS (SELECT t.tableoid, t.ctid FROM %s t, ",
-               writer->def->name);
-    add_source(text, writer, 1);
-    strbuf_add(text, " s WHERE %s", lists->equal.size > 0 ? lists->equal.at : "false");
+    strbuf_add(text, "WITH oncesink_found AS (SELECT t.tableoid, t.ctid FROM %s t, %s s WHERE %s",
+               writer->def->name, lists->rows.at,
+               lists->equal.size > 0 ? lists->equal.at : "false");
     if (deleted != NULL) {
         strbuf_add(text, " AND t.%s IS DISTINCT FROM s.%s", deleted->sql_name, deleted->sql_name);
     }
@@ -338,24 +338,12 @@ static void add_deletion_of_equal(struct buffer *text, const struct postgres_wri
 static void add_move(struct buffer *text, const struct postgres_writer *writer,
                      const struct lists *lists)
 {
-    strbuf_add(text, "UPDATE %s t SET %s FROM ", writer->def->name, lists->new_key.at);
-    add_source(text, writer, 1);
-    strbuf_add(text, " s, ");
-    add_source(text, writer, 1 + postgres_writer_array_count(writer));
-    strbuf_add(text, " n WHERE %s AND NOT EXISTS (SELECT FROM %s o WHERE %s)", lists->same_key.at,
-               writer->def->name, lists->has_new_key.at);
+    strbuf_add(
+        text,
+        "UPDATE %s t SET %s FROM %s s, %s n WHERE %s AND NOT EXISTS (SELECT FROM %s o WHERE %s)",
+        writer->def->name, lists->new_key.at, lists->rows.at, lists->new_rows.at,
+        lists->same_key.at, writer->def->name, lists->has_new_key.at);
     add_condition(text, "AND", version_guard_for_delete(&writer->guard, "s"));
-}
-
-/* Only if there is a row to move: the move may be a repeat. */
-static void add_freeing_of_key(struct buffer *text, const struct postgres_writer *writer,
-                               const struct lists *lists)
-{
-    strbuf_add(text, "DELETE FROM %s o USING %s t, ", writer->def->name, writer->def->name);
-    add_source(text, writer, 1);
-    strbuf_add(text, " s, ");
-    add_source(text, writer, 1 + postgres_writer_array_count(writer));
-    strbuf_add(text, " n WHERE %s AND %s", lists->same_key.at, lists->has_new_key.at);
 }
 
 /* A move in a table with kafka_deleted. The copy is a deleted row until its insert comes. */
@@ -365,12 +353,11 @@ static void add_copy_of_row(struct buffer *text, const struct postgres_writer *w
     const char *table = writer->def->name;
     const char *deleted = writer->guard.parts[FROM_DELETED]->sql_name;
 
-    strbuf_add(text, "WITH oncesink_copy AS (SELECT %s FROM %s t, ", lists->copied.at, table);
-    add_source(text, writer, 1);
-    strbuf_add(text, " s, ");
-    add_source(text, writer, 1 + postgres_writer_array_count(writer));
-    strbuf_add(text, " n WHERE %s AND t.%s IS DISTINCT FROM s.%s", lists->same_key.at, deleted,
-               deleted);
+    strbuf_add(text,
+               "WITH oncesink_copy AS (SELECT %s FROM %s t, %s s, %s n "
+               "WHERE %s AND t.%s IS DISTINCT FROM s.%s",
+               lists->copied.at, table, lists->rows.at, lists->new_rows.at, lists->same_key.at,
+               deleted, deleted);
     add_condition(text, "AND", version_guard_for_delete(&writer->guard, "s"));
     strbuf_add(text,
                "), oncesink_updated AS (UPDATE %s t SET %s FROM oncesink_copy s WHERE %s AND t.%s "
@@ -398,9 +385,7 @@ static void add_deletion_or_refusal(struct buffer *text, const struct postgres_w
         refusal = op == ROWS_TRUNCATE ? REFUSAL_TRUNCATE : REFUSAL_DELETE;
     }
     if (refusal != 0) {
-        strbuf_add(text, "SELECT " RAISE("'%c'") " FROM ", refusal);
-        add_source(text, writer, 1);
-        strbuf_add(text, " s");
+        strbuf_add(text, "SELECT " RAISE("'%c'") " FROM %s s", refusal, lists->rows.at);
     } else {
         add_deletion(text, writer, lists, op == ROWS_TRUNCATE ? NULL : lists->same_key.at);
     }
@@ -419,9 +404,8 @@ static void add_erases(struct buffer *text, const struct postgres_writer *writer
             strbuf_list(&sizes, ", ", "pg_column_size(t.%s)", map->column->sql_name);
         }
     }
-    strbuf_add(text, "SELECT " RAISE("'%c' || o.at") " FROM ", REFUSAL_ERASES);
-    add_source(text, writer, 1);
-    strbuf_add(text, " s, LATERAL (SELECT CASE");
+    strbuf_add(text, "SELECT " RAISE("'%c' || o.at") " FROM %s s, LATERAL (SELECT CASE",
+               REFUSAL_ERASES, lists->rows.at);
     for (size_t i = 0; i < writer->width; i++) {
         if (writer->maps[i].may_be_toast) {
             const char *name = writer->maps[i].column->sql_name;
@@ -444,13 +428,8 @@ static void add_erases(struct buffer *text, const struct postgres_writer *writer
     buffer_deinit(&sizes);
 }
 
-static void add_numbered_source(struct buffer *text, const struct postgres_writer *writer)
-{
-    strbuf_add(text,
-               "SELECT oncesink_row FROM (SELECT row_number() OVER () AS oncesink_row, * FROM ");
-    add_source(text, writer, 1);
-    strbuf_add(text, " s) s");
-}
+#define NUMBERED_ROWS_SQL                                                                          \
+    "SELECT oncesink_row FROM (SELECT row_number() OVER () AS oncesink_row, * FROM %s s) s"
 
 /* With OFFSET 0 each row is looked up in its own partition; a join might read them all. The highest
  * key costs one look into each partition's index. A key of several columns does without that, since
@@ -462,7 +441,7 @@ static void add_not_in_place(struct buffer *text, const struct postgres_writer *
     const char *key = NULL;
     size_t key_count = 0;
 
-    add_numbered_source(text, writer);
+    strbuf_add(text, NUMBERED_ROWS_SQL, lists->rows.at);
     strbuf_add(text, " WHERE CASE WHEN EXISTS (SELECT FROM %s t WHERE %s OFFSET 0) THEN false",
                table, lists->same_wider_key.at);
     for (const struct column_map *map = writer->maps; map < writer->maps + writer->width; map++) {
@@ -480,20 +459,22 @@ static void add_not_in_place(struct buffer *text, const struct postgres_writer *
 
 char *statement_text(const struct postgres_writer *writer, enum statement statement)
 {
+    const char *table = writer->def->name;
     struct buffer text = {0};
     struct lists lists;
 
     lists_init(&lists, writer);
+    add_source(&lists.rows, writer, 1);
+    if (statement == STATEMENT_MOVE || statement == STATEMENT_FREE_KEY) {
+        add_source(&lists.new_rows, writer, 1 + postgres_writer_array_count(writer));
+    }
     switch (statement) {
     case STATEMENT_READ:
-        strbuf_add(&text, "SELECT '' FROM ");
-        add_source(&text, writer, 1);
-        strbuf_add(&text, " s HAVING count(s.*) < 0");
+        strbuf_add(&text, "SELECT '' FROM %s s HAVING count(s.*) < 0", lists.rows.at);
         break;
     case STATEMENT_TRY:
-        add_insert(&text, writer, &lists);
-        add_source(&text, writer, 1);
-        strbuf_add(&text, " s ON CONFLICT (%s) DO NOTHING", lists.keys.at);
+        add_insert(&text, writer, &lists, lists.rows.at);
+        strbuf_add(&text, " ON CONFLICT (%s) DO NOTHING", lists.keys.at);
         break;
     case STATEMENT_DELETE:
         if (writer_has_key(writer)) {
@@ -516,8 +497,9 @@ char *statement_text(const struct postgres_writer *writer, enum statement statem
             add_move(&text, writer, &lists);
         }
         break;
-    case STATEMENT_FREE_KEY:
-        add_freeing_of_key(&text, writer, &lists);
+    case STATEMENT_FREE_KEY: /* only if there is a row to move: the move may be a repeat */
+        strbuf_add(&text, "DELETE FROM %s o USING %s t, %s s, %s n WHERE %s AND %s", table, table,
+                   lists.rows.at, lists.new_rows.at, lists.same_key.at, lists.has_new_key.at);
         break;
     case STATEMENT_TRUNCATE:
         add_deletion_or_refusal(&text, writer, &lists, ROWS_TRUNCATE);
@@ -526,9 +508,8 @@ char *statement_text(const struct postgres_writer *writer, enum statement statem
         add_not_in_place(&text, writer, &lists);
         break;
     case STATEMENT_ELSEWHERE:
-        add_numbered_source(&text, writer);
-        strbuf_add(&text, " WHERE EXISTS (SELECT FROM %s t WHERE %s) ORDER BY 1", writer->def->name,
-                   lists.same_key.at);
+        strbuf_add(&text, NUMBERED_ROWS_SQL " WHERE EXISTS (SELECT FROM %s t WHERE %s) ORDER BY 1",
+                   lists.rows.at, table, lists.same_key.at);
         break;
     case STATEMENT_ERASES:
     case STATEMENTS:
