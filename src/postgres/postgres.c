@@ -159,7 +159,7 @@ static bool postgres_read_results(struct postgres *postgres, struct err *err)
     bool ok = postgres_flush(postgres, err);
 
     wait_init(&wait, &postgres->patience);
-    postgres->refused_line = 0;
+    postgres->fault.line = 0;
     for (bool more = ok; more;) {
         PGresult *result = NULL;
         ExecStatusType status;
@@ -284,7 +284,7 @@ const char *postgres_keep(struct postgres *postgres, char *piece)
 
 const char *postgres_literal(struct postgres *postgres, const char *text)
 {
-    return postgres_keep(postgres, postgres_quote_text(text));
+    return text == NULL ? "NULL" : postgres_keep(postgres, postgres_quote_text(text));
 }
 
 bool postgres_send_with(struct postgres *postgres, const char *sql, enum postgres_type type,
@@ -298,7 +298,7 @@ bool postgres_send_with(struct postgres *postgres, const char *sql, enum postgre
     bool is_sent = postgres->prepared != NULL || pq.PQenterPipelineMode(connection) != 0;
 
     assert(postgres->asked_ahead == NULL);
-    postgres->refused_line = 0;
+    postgres->fault.line = 0;
     for (size_t i = 0; i < count; i++) {
         values[i] = parameters[i].at;
         sizes[i] = (int)parameters[i].size;
@@ -387,7 +387,7 @@ bool postgres_finish_rows(struct postgres *postgres, void (*take)(void *arg, siz
         status = pq.PQresultStatus(result);
         if (ok && status == PGRES_FATAL_ERROR) {
             ok = postgres_refuse(postgres, result, err);
-            postgres->refused_line = number;
+            postgres->fault.line = number;
         }
         postgres->rows = result;
         if (take != NULL && pq.PQntuples(result) > 0) {
@@ -452,4 +452,32 @@ char *postgres_quote_text(const char *text)
     }
     *to = '\'';
     return quoted;
+}
+
+char *postgres_query(const char *file, const char *variable, const char *value)
+{
+    struct buffer sql = {0};
+    size_t variable_size = strlen(variable);
+
+    assert(variable[0] == ':' && strstr(file, variable) != NULL);
+    for (const char *at = file; *at != '\0';) {
+        if (strncmp(at, "--", 2) == 0) {
+            at += strcspn(at, "\n");
+        } else if (*at == '\n') {
+            at += strspn(at, "\n ");
+            if (sql.size > 0 && sql.at[sql.size - 1] != ' ') {
+                buffer_put(&sql, " ", 1);
+            }
+        } else if (strncmp(at, variable, variable_size) == 0) {
+            buffer_put(&sql, value, strlen(value));
+            at += variable_size;
+        } else {
+            size_t size = 1 + strcspn(at + 1, "-\n:");
+
+            buffer_put(&sql, at, size);
+            at += size;
+        }
+    }
+    buffer_put(&sql, "", 1);
+    return sql.at;
 }

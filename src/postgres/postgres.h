@@ -60,7 +60,7 @@ MUST_CHECK bool postgres_run_test(struct postgres *postgres, char *sql, bool *is
                                   struct err *err);
 
 /* Pieces for the text of the next postgres_run, which frees them. The first call takes its piece.
- * The second one quotes the text. */
+ * The second one quotes the text; NULL gives SQL's NULL. */
 const char *postgres_keep(struct postgres *postgres, char *piece);
 const char *postgres_literal(struct postgres *postgres, const char *text);
 
@@ -103,10 +103,6 @@ MUST_CHECK bool postgres_finish_rows(struct postgres *postgres,
                                      void (*take)(void *arg, size_t statement), void *arg,
                                      struct err *err);
 
-/* After an error: the line of the COPY that PostgreSQL seems to name. After postgres_finish: the
- * statement that has failed. From 1 on; 0 = none. */
-size_t postgres_refused_line(const struct postgres *postgres);
-
 enum postgres_limit {
     POSTGRES_LIMIT_NONE,
     POSTGRES_LIMIT_QUERY, /* the query was cancelled, lost its connection, or ran out of memory */
@@ -115,6 +111,9 @@ enum postgres_limit {
 
 /* What is known of the last error. */
 struct postgres_fault {
+    /* The line of the COPY that PostgreSQL seems to name. After postgres_finish: the statement that
+     * has failed. From 1 on; 0 = none. */
+    size_t line;
     /* It may come from a value that is invalid for its column, but doesn't name the column. */
     bool may_be_value;
     bool is_duplicate;      /* of a key */
@@ -128,5 +127,13 @@ const struct postgres_fault *postgres_fault(const struct postgres *postgres);
 
 /* A text for SQL, in quotes. The caller frees it. */
 char *postgres_quote_text(const char *text);
+
+/* Catalog queries are .sql files, which CMakeLists.txt embeds. Each has one psql variable, and a
+ * comment that tells how to run it in psql.
+ *
+ * Returns the file's statement as one line, with `value` for each `variable`, such as ":names". As
+ * in psql, the value is SQL: the caller has quoted it. Comments are left out, so no literal in the
+ * file may contain two hyphens, or span lines. The caller frees the result. */
+char *postgres_query(const char *file, const char *variable, const char *value);
 
 #endif

@@ -5,15 +5,6 @@
 #include "table/value/coerce.h"
 #include "table/value/nul.h"
 
-static bool writer_name_column(struct postgres_writer *writer, size_t culprit, struct err *err)
-{
-    snprintf(err->text + strlen(err->text), sizeof(err->text) - strlen(err->text), " (column %s)",
-             writer->maps[culprit].column->name);
-    text_clean(err->text, sizeof(err->text));
-    err->kind = ERR_CONTENT;
-    return postgres_write_roll_back(writer->postgres, err);
-}
-
 /* PostgreSQL doesn't say which column's value is invalid, and some types report that with the
  * SQLSTATE of another error. So each value is tried by itself. If one fails, `err` names its
  * column and is ERR_CONTENT. False: the values couldn't be tried. */
@@ -43,8 +34,13 @@ static bool writer_find_column(struct postgres_writer *writer, struct bytes line
         return true;
     }
     *err = why;
-    return ok && (why.kind == ERR_CONTENT || why.kind == ERR_DECISION) &&
-           writer_name_column(writer, postgres_refused_line(writer->postgres) - 1, err);
+    if (!ok || (why.kind != ERR_CONTENT && why.kind != ERR_DECISION)) {
+        return false;
+    }
+    err_set(err, ERR_CONTENT, why.cause, "%s (column %s)", why.text,
+            writer->maps[postgres_fault(writer->postgres)->line - 1].column->name);
+    text_clean(err->text, sizeof(err->text));
+    return postgres_write_roll_back(writer->postgres, err);
 }
 
 static const char *writer_zero_advice(const struct postgres_writer *writer, size_t index,

@@ -4,6 +4,7 @@
  * language. */
 #include "postgres/postgres_internal.h"
 
+#include "base/count.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/strbuf.h"
@@ -72,7 +73,7 @@ static enum err_kind error_kind_of_code(const PGresult *result)
         {"XX", ERR_DECISION},     /* an internal error, or damage */
     };
 
-    for (size_t i = 0; i < sizeof(KINDS) / sizeof(KINDS[0]); i++) {
+    for (size_t i = 0; i < COUNT(KINDS); i++) {
         if (field_begins(result, PG_DIAG_SQLSTATE, KINDS[i].begins)) {
             return KINDS[i].kind;
         }
@@ -119,7 +120,7 @@ static enum postgres_limit error_limit(const PGresult *result)
 {
     static const char *const OTHERS[] = {"25006", "40", "53100", "55P03", "58"};
 
-    for (size_t i = 0; i < sizeof(OTHERS) / sizeof(OTHERS[0]); i++) {
+    for (size_t i = 0; i < COUNT(OTHERS); i++) {
         if (field_begins(result, PG_DIAG_SQLSTATE, OTHERS[i])) {
             return POSTGRES_LIMIT_NONE;
         }
@@ -139,7 +140,7 @@ static const char *postgres_read_context(struct postgres *postgres, const char *
     if (at == NULL) {
         return "";
     }
-    postgres->refused_line = strtoul(at + strcspn(at, "0123456789"), &rest, 10);
+    postgres->fault.line = strtoul(at + strcspn(at, "0123456789"), &rest, 10);
     return rest[0] == ',' ? rest + strspn(rest, ", ") : "";
 }
 
@@ -251,11 +252,6 @@ bool postgres_refuse(struct postgres *postgres, const PGresult *result, struct e
     }
     text_clean(err->text, sizeof(err->text));
     return false;
-}
-
-size_t postgres_refused_line(const struct postgres *postgres)
-{
-    return postgres->refused_line;
 }
 
 const struct postgres_fault *postgres_fault(const struct postgres *postgres)

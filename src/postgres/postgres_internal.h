@@ -44,7 +44,6 @@ struct postgres {
 
     PGconn *connection; /* NULL = none */
     PGresult *rows;
-    size_t refused_line;
     struct postgres_fault fault;
     bool is_unreplicated;  /* the last statement has committed, but no standby has confirmed it */
     char *asked_ahead;     /* the text of postgres_ask_ahead, until its answer is taken */

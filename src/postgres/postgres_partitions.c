@@ -45,7 +45,7 @@ static bool merges_ask(struct merges *merges, enum statement statement, struct e
     bool ok = true;
 
     merges->from = merges->kept = 0;
-    writer->arrays.purpose = ARRAYS_FOR_PARTITIONS;
+    writer->arrays.has_only_key = true;
     for (size_t i = 0; ok && i < merges->count; i++) {
         postgres_writer_add_to_arrays(writer, writer->lines[writer->rows[merges->items[i]].row],
                                       false);
@@ -61,7 +61,7 @@ static bool merges_ask(struct merges *merges, enum statement statement, struct e
             merges->from = i + 1;
         }
     }
-    writer->arrays.purpose = ARRAYS_FOR_WRITING;
+    writer->arrays.has_only_key = false;
     merges->count = merges->kept;
     return ok;
 }

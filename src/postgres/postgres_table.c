@@ -5,7 +5,6 @@
 #include "base/search.h"
 #include "base/strbuf.h"
 #include "postgres/postgres_internal.h"
-#include "postgres/postgres_query.h"
 
 #include "table_definitions_sql.h"
 #include "table_fingerprints_sql.h"

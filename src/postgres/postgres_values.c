@@ -2,6 +2,8 @@
  * of a COPY. */
 #include "postgres/postgres_writer.h"
 
+#include "base/count.h"
+#include "table/row/row.h"
 #include "table/value/coerce.h"
 
 #include <arpa/inet.h>
@@ -9,12 +11,6 @@
 enum { TEXT_OID = 25, ARRAY_HEAD_WORDS = 5 };
 
 /* ---- arrays ---- */
-
-static void array_put_word(struct buffer *array, size_t at, uint32_t word)
-{
-    word = htonl(word);
-    memcpy(array->at + at * sizeof(word), &word, sizeof(word));
-}
 
 void array_begin(struct buffer *array)
 {
@@ -33,14 +29,56 @@ void array_add(struct buffer *array, struct bytes text)
 /* Dimensions, flags, the items' type, their number, and the first one's index. */
 void array_end(struct buffer *array, size_t count)
 {
-    const uint32_t head[ARRAY_HEAD_WORDS] = {1, 0, TEXT_OID, (uint32_t)count, 1};
+    const uint32_t head[ARRAY_HEAD_WORDS] = {htonl(1), 0, htonl(TEXT_OID), htonl((uint32_t)count),
+                                             htonl(1)};
 
-    for (size_t i = 0; i < ARRAY_HEAD_WORDS; i++) {
-        array_put_word(array, i, head[i]);
-    }
+    memcpy(array->at, head, sizeof(head));
 }
 
 /* ---- values ---- */
+
+/* Few values look like a placeholder, and only those are parsed. */
+static bool value_is_placeholder(struct bytes staged)
+{
+    static const char *const BEGINNINGS[] = {"__deb", "X19kZ", "b68a3", "95"};
+    struct buffer text = {0};
+    bool is_so = false;
+    const char *at;
+
+    if (staged.size < (int64_t)strlen(CELL_PLACEHOLDER)) {
+        return false;
+    }
+    at = staged.at + strspn(staged.at, "[{\"\\"); /* stops at the tab or newline */
+    for (size_t i = 0; i < COUNT(BEGINNINGS); i++) {
+        is_so |= strncmp(at, BEGINNINGS[i], strlen(BEGINNINGS[i])) == 0;
+    }
+    if (is_so) {
+        rows_unescape(&text, staged);
+        buffer_put(&text, "", 1);
+        is_so = cell_is_placeholder((struct bytes){.at = text.at, .size = (int64_t)text.size - 1});
+        buffer_deinit(&text);
+    }
+    return is_so;
+}
+
+/* The flag of a staged value from SQL, which has none of its own. The value may become null. A new
+ * row isn't refused for a placeholder: in a history table, each row has a new key. */
+static char writer_flag_of_sql(const struct postgres_writer *writer, const struct column_map *map,
+                               struct bytes *value)
+{
+    if (value->size < 0 && writer->nulls_are_defaults && map->column->default_expr != NULL &&
+        (map->column->is_required || !writer->from->is_of_sql)) {
+        return FLAG_DEFAULT;
+    }
+    if (!writer_has_key(writer) || !value_is_placeholder(*value)) {
+        return FLAG_VALUE;
+    }
+    if (map->column->kind == COLUMN_JSON && value->at[0] == '_') { /* its cast would fail */
+        value->size = -1;
+        return FLAG_UNAVAILABLE;
+    }
+    return FLAG_PLACEHOLDER;
+}
 
 char postgres_writer_take_flag(const struct postgres_writer *writer, const struct column_map *map,
                                struct bytes *value, bool *is_text_out)
@@ -65,7 +103,7 @@ char postgres_writer_take_flag(const struct postgres_writer *writer, const struc
         break;
     }
     if (writer->from->rows->roles == NULL && !map->is_key && map->column != NULL) {
-        return postgres_resets_flag_of_sql(writer, map, value);
+        return writer_flag_of_sql(writer, map, value);
     }
     return FLAG_VALUE;
 }
@@ -119,8 +157,7 @@ void postgres_writer_add_to_arrays(struct postgres_writer *writer, struct bytes 
     for (size_t i = 0; i < writer->width; i++) {
         struct bytes value = postgres_writer_take_value(writer, &writer->maps[i], &line, &flags[i]);
 
-        if (arrays->purpose == ARRAYS_FOR_PARTITIONS && !writer->maps[i].is_key &&
-            !writer->maps[i].widens_key) {
+        if (arrays->has_only_key && !writer->maps[i].is_key && !writer->maps[i].widens_key) {
             value.size = -1;
         }
         if (writer->maps[i].column != NULL) {

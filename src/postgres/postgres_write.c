@@ -79,8 +79,8 @@ static bool chunk_copy(struct chunk *chunk, size_t from, size_t until, struct er
         }
     }
     ok = ok && postgres_copy_end(writer->postgres, err);
-    if (!ok && postgres_refused_line(writer->postgres) > 0) {
-        chunk->named = from + postgres_refused_line(writer->postgres) - 1;
+    if (!ok && postgres_fault(writer->postgres)->line > 0) {
+        chunk->named = from + postgres_fault(writer->postgres)->line - 1;
     }
     buffer_deinit(&text);
     free(copy);
@@ -185,11 +185,22 @@ static bool chunk_send_left_out(struct chunk *chunk, const struct round_row *las
     if (last->statement != STATEMENT_WRITE || !chunk->writer->needs_trying) {
         return chunk_send(chunk, STATEMENT_READ, last, err);
     }
-    if (!chunk_send(chunk, STATEMENT_TRY, last, err)) {
+    return chunk_send(chunk, STATEMENT_TRY, last, err) &&
+           chunk_send_command(chunk, "ROLLBACK TO chunk", err);
+}
+
+/* After rounds_plan. True: the row is an update, so the table should have its key. If the row
+ * replaces earlier rows that were left out, the first of these decides. */
+static bool writer_expects_row(const struct postgres_writer *writer,
+                               const struct round_row *planned)
+{
+    if (!writer->has_updates || planned->round == ROUND_LEFT_OUT) {
         return false;
     }
-    chunk_count_sent(chunk, SIZE_MAX);
-    return postgres_send(chunk->writer->postgres, "ROLLBACK TO chunk", err);
+    while (planned->earlier != NULL && planned->earlier->round == ROUND_LEFT_OUT) {
+        planned = planned->earlier;
+    }
+    return rows_is_update(writer->from->rows, writer->lines[planned->row]);
 }
 
 static bool chunk_send_rounds(struct chunk *chunk, size_t from, size_t until, struct err *err)
@@ -212,8 +223,7 @@ static bool chunk_send_rounds(struct chunk *chunk, size_t from, size_t until, st
             ok = chunk_send_special(chunk, planned, op, err);
             continue;
         }
-        writer->arrays.adds_update =
-            op == ROWS_WRITE && postgres_resets_expects_row(writer, planned);
+        writer->arrays.adds_update = op == ROWS_WRITE && writer_expects_row(writer, planned);
         postgres_writer_add_to_arrays(writer, writer->lines[planned->row], false);
         if (is_last || is_full) {
             ok = planned->round == ROUND_LEFT_OUT
@@ -257,12 +267,33 @@ static bool writer_explain_refusal(const struct postgres_writer *writer, struct 
     return true;
 }
 
+/* Only the table knows these things, and a write's answer tells them: an update has found no row,
+ * or a new row has got Debezium's placeholder. */
+static void answer_warn(const struct postgres *postgres, const struct postgres_rows *table)
+{
+    if (postgres_text(postgres, 0, 0)[0] == '\0') {
+        row_warn_of_no_row(table->def);
+        return;
+    }
+    for (int row = 0; row < postgres_row_count(postgres); row++) {
+        const char *flags = postgres_text(postgres, row, 0);
+
+        if (flags[0] == '-') {
+            const size_t at = strtoul(flags + 1, NULL, 10) - 1;
+            const char *name = table->rows->columns[at];
+
+            cell_warn_of_placeholder(table->def,
+                                     table_def_column(table->def, name, strlen(name), at));
+        }
+    }
+}
+
 static void writer_take_answer(void *arg, size_t statement)
 {
     const struct postgres_writer *writer = arg;
 
     (void)statement;
-    postgres_resets_warn(writer->postgres, writer->from);
+    answer_warn(writer->postgres, writer->from);
 }
 
 static bool chunk_run(struct chunk *chunk, size_t from, size_t until, struct err *err)
@@ -276,8 +307,8 @@ static bool chunk_run(struct chunk *chunk, size_t from, size_t until, struct err
     }
     chunk->may_be_value =
         !writer_explain_refusal(chunk->writer, err) && postgres_fault(postgres)->may_be_value;
-    if (postgres_refused_line(postgres) > 0) {
-        chunk->named = chunk->sent[postgres_refused_line(postgres) - 1];
+    if (postgres_fault(postgres)->line > 0) {
+        chunk->named = chunk->sent[postgres_fault(postgres)->line - 1];
     }
     return false;
 }
@@ -514,8 +545,7 @@ static void pipelined_take_answer(void *arg, size_t statement)
 {
     struct pipelined *pipelined = arg;
 
-    postgres_resets_warn(pipelined->postgres,
-                         &pipelined->tables[pipelined_find(pipelined, statement)]);
+    answer_warn(pipelined->postgres, &pipelined->tables[pipelined_find(pipelined, statement)]);
 }
 
 bool postgres_write_pipelined(struct postgres *postgres, struct postgres_rows *tables, size_t count,
@@ -533,7 +563,7 @@ bool postgres_write_pipelined(struct postgres *postgres, struct postgres_rows *t
     *written_out = pipelined.count;
     if (ok && (pipelined.count > 0 || is_last) &&
         !postgres_finish_rows(postgres, pipelined_take_answer, &pipelined, err)) {
-        size_t statement = postgres_refused_line(postgres);
+        size_t statement = postgres_fault(postgres)->line;
         size_t failed = *written_out = pipelined_find(&pipelined, statement);
 
         ok = statement > 0 && failed < pipelined.count && postgres_write_roll_back(postgres, err);

@@ -2,7 +2,6 @@
  *
  *     postgres_write.c       which rows are refused
  *     postgres_bad_value.c   which of a row's values is the cause
- *     postgres_resets.c      what the answers of writes tell
  *     postgres_partitions.c  which rows need only their own partition
  *     postgres_lines.c       what the rows are
  *     postgres_values.c      their values for PostgreSQL
@@ -89,19 +88,14 @@ struct column_map {
     bool may_be_toast;   /* in some row it has FLAG_MAYBE_TOAST */
 };
 
-enum arrays_purpose {
-    ARRAYS_FOR_WRITING,
-    ARRAYS_FOR_PARTITIONS, /* only the columns of the table's key have values */
-};
-
 /* Values on their way to PostgreSQL: an array of texts for the flags, and one for each column. */
 struct arrays {
     struct buffer *items;
     size_t rows;
-    size_t size; /* bytes of all */
-    enum arrays_purpose purpose;
-    bool adds_update; /* the next row gets FLAG_UPDATE */
-    bool may_erase;   /* one of the rows has FLAG_MAYBE_TOAST */
+    size_t size;       /* bytes of all */
+    bool has_only_key; /* only the columns of the table's key get values */
+    bool adds_update;  /* the next row gets FLAG_UPDATE */
+    bool may_erase;    /* one of the rows has FLAG_MAYBE_TOAST */
 };
 
 struct postgres_writer {
@@ -199,20 +193,6 @@ MUST_CHECK bool postgres_writer_send(struct postgres_writer *writer, enum statem
 /* For WRITE_PARTITIONED, once the rows are read: turns merges into upserts where the result is the
  * same. Then it sets the method. That takes one round trip or two. */
 MUST_CHECK bool postgres_partitions_choose_upserts(struct postgres_writer *writer, struct err *err);
-
-/* ---- postgres_resets.c ---- */
-
-/* The flag of a staged value from SQL, which has none of its own. The value may become null. */
-char postgres_resets_flag_of_sql(const struct postgres_writer *writer, const struct column_map *map,
-                                 struct bytes *value);
-
-/* Logs the warning for the answer of a write. */
-void postgres_resets_warn(const struct postgres *postgres, const struct postgres_rows *table);
-
-/* After rounds_plan. True: the row is an update, so the table should have its key. If the row
- * replaces earlier rows that were left out, the first of these decides. */
-bool postgres_resets_expects_row(const struct postgres_writer *writer,
-                                 const struct round_row *planned);
 
 /* ---- postgres_statement.c ---- */
 

@@ -8,7 +8,6 @@
 
 #include "base/strbuf.h"
 #include "config/config_mapping.h"
-#include "postgres/postgres_query.h"
 #include "table/row/field_map.h"
 
 #include <inttypes.h>

@@ -9,7 +9,6 @@
 
 #include "base/strbuf.h"
 #include "base/strlist.h"
-#include "postgres/postgres_query.h"
 #include "table/change/change.h"
 #include "table/target/target.h"
 

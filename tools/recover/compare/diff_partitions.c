@@ -19,7 +19,6 @@
 #include "base/search.h"
 #include "base/strbuf.h"
 #include "config/config_inputs.h"
-#include "postgres/postgres_query.h"
 
 #include "before_attach_sql.h"
 #include "partitions_sql.h"

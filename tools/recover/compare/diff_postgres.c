@@ -2,7 +2,6 @@
 #include "recover/compare/diff_internal.h"
 
 #include "base/strbuf.h"
-#include "postgres/postgres_query.h"
 #include "postgres/postgres_table.h"
 #include "table/target/target.h"
 

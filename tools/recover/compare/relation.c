@@ -2,7 +2,6 @@
 
 #include "base/strbuf.h"
 #include "base/strlist.h"
-#include "postgres/postgres_query.h"
 
 #include "other_tables_sql.h"
 #include "relations_sql.h"
