@@ -2,7 +2,6 @@
 #include "job/database/database_columns.h"
 
 #include "base/log.h"
-#include "postgres/postgres_job.h"
 #include "postgres/postgres_offset.h"
 #include "table/target/target_begin.h"
 
@@ -56,16 +55,13 @@ bool database_columns_refuse(const struct targets *targets, const struct target 
 bool database_columns_run(struct postgres *postgres, const struct target *target,
                           const char *statement, struct err *err)
 {
-    char *schema = target->def == NULL ? target->schema : NULL;
     bool ok = postgres_run(postgres, mem_text(POSTGRES_CREATE_LOCK), err);
 
-    if (ok && schema != NULL) {
-        char *name = postgres_quote_text(schema);
-
-        ok = postgres_run(postgres, mem_print("SELECT to_regnamespace(%s) IS NULL", name), err) &&
+    if (ok && target->def == NULL && target->schema != NULL) {
+        ok = postgres_runf(postgres, err, "SELECT to_regnamespace(%s) IS NULL",
+                           postgres_literal(postgres, target->schema)) &&
              (!postgres_is_true(postgres, 0, 0) ||
-              postgres_run(postgres, mem_print("CREATE SCHEMA %s", schema), err));
-        free(name);
+              postgres_runf(postgres, err, "CREATE SCHEMA %s", target->schema));
     }
     return ok && postgres_run(postgres, mem_text(statement), err);
 }
@@ -109,12 +105,12 @@ bool database_columns_check_new_table(const struct database_columns *columns,
     struct postgres *postgres = columns->postgres;
     const struct output_table *table = columns->pipeline->table;
     const struct targets *targets = output_table_targets(table);
-    char *schema = target->schema != NULL ? postgres_quote_text(target->schema) : mem_text("NULL");
     bool is_late = false;
-    bool ok = (columns->is_shared ? postgres_offset_had_table(postgres, targets->config->job_name,
-                                                              &target->topics, &is_late, err)
-                                  : output_table_has_upsert(table, target, &is_late, err)) &&
-              postgres_run(postgres, mem_print(NEIGHBOURS_SQL, schema), err);
+    bool ok =
+        (columns->is_shared ? postgres_offset_had_table(postgres, targets->config->job_name,
+                                                        &target->topics, &is_late, err)
+                            : output_table_has_upsert(table, target, &is_late, err)) &&
+        postgres_runf(postgres, err, NEIGHBOURS_SQL, postgres_literal(postgres, target->schema));
     char *why = is_late ? mem_text(TARGET_IS_LATE) : NULL;
 
     for (int row = 0; ok && why == NULL && row < postgres_row_count(postgres); row++) {
@@ -131,7 +127,6 @@ bool database_columns_check_new_table(const struct database_columns *columns,
         free(statement);
     }
     free(why);
-    free(schema);
     return ok && output_table_check_expired(table, target, err);
 }
 

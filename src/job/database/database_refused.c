@@ -84,7 +84,7 @@ static struct ledger_row_origin refused_earlier_origin(const struct definition *
         input--;
     }
     return (struct ledger_row_origin){
-        .topic = earlier->topic == NULL ? NULL : mem_text(earlier->topic),
+        .topic = mem_text(earlier->topic),
         .partition = earlier->partition,
         .offset = earlier->offset,
         .error_topic = mem_text(definition_error_topic(definition, input)),
@@ -396,32 +396,22 @@ static bool refused_read_again(const struct database_refused *refused, struct re
     return ok;
 }
 
-/* The batch's records, where they aren't in memory any more. Zero at first. */
-struct reloaded {
-    struct records records;
-    struct batch from; /* the ranges of a retry, whose plan has none */
-};
-
-static bool refused_find_records(struct database_refused *refused, struct reloaded *reloaded,
-                                 struct err *err)
+/* Records that aren't in memory any more are loaded into `reloaded`. `retried` gets the ranges of a
+ * retry, whose plan has none. Both are zero at first. */
+static bool refused_find_records(struct database_refused *refused, struct batch *retried,
+                                 struct records *reloaded, struct err *err)
 {
     struct active_batch *active = &refused->job->active;
 
-    if (refused->is_retry) {
-        if (!stage_reload_retried(refused->job, &reloaded->from, &reloaded->records, err)) {
-            return false;
-        }
-        database_refused_attach_records(refused, &reloaded->from, &reloaded->records);
-        return true;
-    }
-    if (active->records.count > 0) {
+    if (!refused->is_retry && active->records.count > 0) {
         database_refused_attach_records(refused, &active->plan, &active->records);
         return true;
     }
-    if (!refused_read_again(refused, &reloaded->records, err)) {
+    if (refused->is_retry ? !stage_reload_retried(refused->job, retried, reloaded, err)
+                          : !refused_read_again(refused, reloaded, err)) {
         return false;
     }
-    database_refused_attach_records(refused, &active->plan, &reloaded->records);
+    database_refused_attach_records(refused, refused->is_retry ? retried : &active->plan, reloaded);
     return true;
 }
 
@@ -466,7 +456,8 @@ bool database_refused_store(struct database_refused *refused, struct err *err)
     struct job *job = refused->job;
     struct outbox *outbox = &job->active.outbox;
     struct storing storing = {.refused = refused, .wall_ms = clock_wall_ms(&job->runtime.clock)};
-    struct reloaded reloaded = {0};
+    struct records reloaded = {0};
+    struct batch retried = {0};
     bool sends = job->active.plan.definition.on_bad_record != ON_BAD_RECORD_KEEP;
     bool are_found;
     bool ok;
@@ -474,11 +465,11 @@ bool database_refused_store(struct database_refused *refused, struct err *err)
     if (refused->count == 0) {
         return true;
     }
-    ok = refused_find_records(refused, &reloaded, err) &&
+    ok = refused_find_records(refused, &retried, &reloaded, err) &&
          (!sends || refused_choose_partitions(refused, err)) &&
          runtime_transaction(&job->runtime, refused_put, &storing, err);
-    records_deinit(&reloaded.records);
-    batch_deinit(&reloaded.from);
+    records_deinit(&reloaded);
+    batch_deinit(&retried);
     if (!ok) {
         return false;
     }
