@@ -16,20 +16,17 @@ struct rehearsal *rehearsal_new(const struct table_def *def, const struct table_
     return rehearsal;
 }
 
-static void lookup_row_deinit(struct lookup_row *row, const struct table_def *def)
-{
-    for (size_t c = 0; c < def->count; c++) {
-        free(row->cells[c].wanted);
-        free(row->cells[c].found);
-    }
-    free(row->cells);
-    free(row->refusal);
-}
-
 void rehearsal_free(struct rehearsal *rehearsal)
 {
     for (size_t i = 0; i < rehearsal->count; i++) {
-        lookup_row_deinit(&rehearsal->rows[i].row, rehearsal->def);
+        struct lookup_row *row = &rehearsal->rows[i].row;
+
+        for (size_t c = 0; c < rehearsal->def->count; c++) {
+            free(row->cells[c].wanted);
+            free(row->cells[c].found);
+        }
+        free(row->cells);
+        free(row->refusal);
     }
     for (size_t i = 0; i < rehearsal->finding_count; i++) {
         free(rehearsal->findings[i].text);
@@ -213,10 +210,9 @@ static void rehearsal_check_fields(struct rehearsal *rehearsal, const struct row
     }
     for (size_t i = 0; rehearsal->settings->create_columns && i < row->extra_count; i++) {
         const char *name = field_map_column_name(def->map, change_json_name(row->extras[i]));
-        char shown[TEXT_SHOWN_SIZE];
 
         rehearsal_note(rehearsal, place, "",
-                       mem_print("the job would add the column %s", text_shown(name, shown)));
+                       mem_print("the job would add the column %s", TEXT_SHOWN(name)));
     }
     if (rehearsal->settings->deletes == TABLE_DELETES_MARK && def->parts[FROM_DELETED] == NULL) {
         rehearsal_note(rehearsal, place, "",

@@ -33,11 +33,10 @@ static void rehearsal_add_values(const struct rehearsal *rehearsal, const struct
                                  struct buffer *details)
 {
     bool hides = rehearsal->settings->exclude != NULL || rehearsal->settings->include != NULL;
-    char shown[2][TEXT_SHOWN_SIZE];
 
     strbuf_add(details, ": the job has %s, the table %s",
-               cell->want == LOOKUP_NOT_NULL ? "the default" : text_shown(cell->wanted, shown[0]),
-               hides ? "something else" : text_shown(cell->found, shown[1]));
+               cell->want == LOOKUP_NOT_NULL ? "the default" : TEXT_SHOWN(cell->wanted),
+               hides ? "something else" : TEXT_SHOWN(cell->found));
 }
 
 /* `key`: the row's, for people. */
@@ -86,11 +85,9 @@ static bool rehearsal_judge(struct rehearsal *rehearsal, const struct expected *
     bool is_equal = true;
 
     for (size_t c = 0; c < rehearsal->def->count; c++) {
-        char shown[TEXT_SHOWN_SIZE];
-
         if (table_key_has(row->key, c) && row->cells[c].want == LOOKUP_VALUE) {
             strbuf_add(&details, ", %s = %s", rehearsal->def->columns[c].name,
-                       text_shown(row->cells[c].text.at, shown));
+                       TEXT_SHOWN(row->cells[c].text.at));
         }
     }
     if (row->refuser != NULL) {
@@ -155,16 +152,12 @@ static void rehearsal_tell_columns(const struct rehearsal *rehearsal, struct che
     buffer_deinit(&names);
 }
 
-static void finding_print(const struct finding *finding, struct check *check)
+/* A finding has names and values from outside. Returns `line`. */
+static const char *finding_clean(const char *text, char line[LINE_SIZE])
 {
-    char line[LINE_SIZE];
-
-    snprintf(line, sizeof(line), "%s", finding->text);
-    text_clean(line, sizeof(line));
-    check_fault(check, "%s (%zu)", line, finding->count);
-    snprintf(line, sizeof(line), "%s", finding->example);
-    text_clean(line, sizeof(line));
-    fprintf(check->out, "         %s\n", line);
+    snprintf(line, LINE_SIZE, "%s", text);
+    text_clean(line, LINE_SIZE);
+    return line;
 }
 
 /* If a doubted row differs, the sink may have been killed. Then none of them counts. Returns the
@@ -188,21 +181,10 @@ static char *rehearsal_settle_doubts(struct rehearsal *rehearsal)
     return finding;
 }
 
-static void doubt_print(const char *finding, struct check *check)
-{
-    char line[LINE_SIZE];
-
-    snprintf(line, sizeof(line), "%s", finding);
-    text_clean(line, sizeof(line));
-    check_warn(check,
-               "%s. If the old sink has failed or was killed, its rows may be newer than its "
-               "offsets: let it run, stop it, and check again",
-               line);
-}
-
 size_t rehearsal_report(struct rehearsal *rehearsal, struct check *check)
 {
     char *doubt = rehearsal_settle_doubts(rehearsal);
+    char line[LINE_SIZE];
     size_t equal = 0;
     size_t deleted = 0;
     size_t different = 0;
@@ -229,10 +211,16 @@ size_t rehearsal_report(struct rehearsal *rehearsal, struct check *check)
               "records: %zu; rows equal: %zu, deleted: %zu, different: %zu", rehearsal->records,
               equal, deleted, different);
     for (size_t i = 0; i < rehearsal->finding_count; i++) {
-        finding_print(&rehearsal->findings[i], check);
+        const struct finding *finding = &rehearsal->findings[i];
+
+        check_fault(check, "%s (%zu)", finding_clean(finding->text, line), finding->count);
+        fprintf(check->out, "         %s\n", finding_clean(finding->example, line));
     }
     if (doubt != NULL) {
-        doubt_print(doubt, check);
+        check_warn(check,
+                   "%s. If the old sink has failed or was killed, its rows may be newer than its "
+                   "offsets: let it run, stop it, and check again",
+                   finding_clean(doubt, line));
         free(doubt);
     }
     if (has_inserts && rehearsal->def->key_count > 0) {
