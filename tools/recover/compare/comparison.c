@@ -50,12 +50,12 @@ static const char *comparison_why_unsent(const struct comparison *comparison, co
     const struct comparison_facts *facts = &comparison->facts;
     const struct source_field *field =
         facts->source_table == NULL ? NULL : source_table_field(facts->source_table, name);
-    char *whole = mem_print("%s.%s", facts->name, name);
-    bool is_excluded = config_columns_have(facts->config->source_excluded, whole);
+    bool is_excluded = false;
 
-    free(whole);
-    for (size_t i = 0; i < facts->ancestors.count; i++) {
-        whole = mem_print("%s.%s", facts->ancestors.items[i], name);
+    for (size_t i = 0; i <= facts->ancestors.count; i++) {
+        char *whole =
+            mem_print("%s.%s", i == 0 ? facts->name : facts->ancestors.items[i - 1], name);
+
         is_excluded |= config_columns_have(facts->config->source_excluded, whole);
         free(whole);
     }

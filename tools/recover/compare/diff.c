@@ -74,7 +74,9 @@ struct diff *diff_new(const struct config *config, const struct diff_options *op
         config->source_database != NULL && config_address_is_mysql(config->source_database);
     diff->servers[IN_COPY] = diff_new_session(diff);
     diff->kind = diff->is_mysql ? &DIFF_MYSQL : &DIFF_POSTGRES;
-    diff->kind->init(diff);
+    diff->servers[IN_SOURCE] = postgres_new_source(config);
+    postgres_wait_with(diff->servers[IN_SOURCE], (struct patience){.timeout_ms = DIFF_ANSWER_MS});
+    diff->mysql = mysql_client_new(config);
     return diff;
 }
 
@@ -103,7 +105,8 @@ bool diff_wrap_error(enum table_side side, struct err *err)
 void diff_disconnect(struct diff *diff)
 {
     postgres_disconnect(diff->servers[IN_COPY]);
-    diff->kind->disconnect(diff);
+    postgres_disconnect(diff->servers[IN_SOURCE]);
+    mysql_client_disconnect(diff->mysql);
 }
 
 enum table_side diff_side_at_limit(const struct diff *diff, const struct err *err)
@@ -111,10 +114,12 @@ enum table_side diff_side_at_limit(const struct diff *diff, const struct err *er
     if (err->kind != ERR_TEMPORARY) {
         return TABLE_SIDES;
     }
-    if (postgres_fault(diff->servers[IN_COPY])->limit_met == POSTGRES_LIMIT_QUERY) {
-        return IN_COPY;
+    for (enum table_side side = 0; side < TABLE_SIDES; side++) {
+        if (postgres_fault(diff->servers[side])->limit_met == POSTGRES_LIMIT_QUERY) {
+            return side;
+        }
     }
-    return diff->kind->is_at_limit(diff) ? IN_SOURCE : TABLE_SIDES;
+    return mysql_client_needs_fewer_rows(diff->mysql) ? IN_SOURCE : TABLE_SIDES;
 }
 
 bool diff_fail(struct diff *diff, enum table_side side, struct err *err)
@@ -252,13 +257,6 @@ static void diff_list_topics(struct diff *diff)
     targets_free(targets);
 }
 
-static bool diff_ask_relations(struct diff *diff, enum table_side side, char *const *names,
-                               size_t count, struct relation *relations_out, struct err *err)
-{
-    return side == IN_COPY ? relations_ask(diff->servers[IN_COPY], names, count, relations_out, err)
-                           : diff->kind->ask_relations(diff, names, count, relations_out, err);
-}
-
 bool diff_list_relations(struct diff *diff, size_t first, struct err *err)
 {
     const size_t count = diff->count - first;
@@ -271,7 +269,7 @@ bool diff_list_relations(struct diff *diff, size_t first, struct err *err)
         for (size_t i = 0; i < count; i++) {
             names[i] = diff->tables[first + i].sql_names[side];
         }
-        ok = diff_ask_relations(diff, side, names, count, relations, err) ||
+        ok = diff_reader(diff, side)->ask_relations(diff, side, names, count, relations, err) ||
              diff_fail(diff, side, err);
         for (size_t i = 0; i < count; i++) {
             diff->tables[first + i].relations[side] = relations[i];
@@ -387,13 +385,10 @@ bool diff_describe(struct diff *diff, struct diff_table *table, struct err *err)
                                      .encodings_differ = diff->uses_md5,
                                      .is_mysql = diff->is_mysql};
 
-    if (!diff_postgres_describe(diff, table, IN_COPY, err)) {
-        return diff_wrap_error(IN_COPY, err);
-    }
-    if (!diff->kind->describe(diff, table, err)) {
-        return diff_wrap_error(IN_SOURCE, err);
-    }
     for (enum table_side side = 0; side < TABLE_SIDES; side++) {
+        if (!diff_reader(diff, side)->describe(diff, table, side, err)) {
+            return diff_wrap_error(side, err);
+        }
         facts.defs[side] = table->defs[side];
         facts.relations[side] = &table->relations[side];
     }
@@ -422,7 +417,8 @@ static bool diff_ask_again(struct diff *diff, const struct diff_table *table, en
 {
     struct relation now = {0};
 
-    if (!diff_ask_relations(diff, side, &table->sql_names[side], 1, &now, err)) {
+    if (!diff_reader(diff, side)
+             ->ask_relations(diff, side, &table->sql_names[side], 1, &now, err)) {
         return diff_wrap_error(side, err);
     }
     *is_same_out = strcmp(now.fingerprint, table->relations[side].fingerprint) == 0;

@@ -111,7 +111,7 @@ struct diff {
     /* Private. */
     const struct diff_source *kind;
     struct postgres *servers[TABLE_SIDES];
-    struct mysql_client *mysql; /* in place of servers[IN_SOURCE] */
+    struct mysql_client *mysql; /* either this or servers[IN_SOURCE] is never connected */
     struct postgres *job_lock;  /* the session of diff_lock_job; NULL = there is none */
     struct source_topics source_topics;
     bool uses_md5;

@@ -37,10 +37,9 @@ static bool entry_find_in_copy(struct diff *diff, const char *entry, entry_reade
             const struct mapping_scope scope =
                 table_def_scope(table->defs[IN_COPY], diff->config, table->topic);
             char *column = mapping_column(&scope, field);
-            char *quoted = postgres_quote_text(column);
 
-            strbuf_add(&columns, ", (%" PRId64 ", %s)", table->relations[IN_COPY].id, quoted);
-            free(quoted);
+            strbuf_add(&columns, ", (%" PRId64 ", %s)", table->relations[IN_COPY].id,
+                       postgres_literal(copy, column));
             free(column);
         }
         free(field);

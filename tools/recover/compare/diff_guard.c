@@ -59,15 +59,6 @@ bool diff_find_newer_row(struct diff *diff, const struct diff_table *table, enum
     return ok;
 }
 
-static bool guard_find_newer_row(struct diff_guard *guard, struct diff *diff,
-                                 const struct diff_table *table, struct err *err)
-{
-    return diff_find_newer_row(diff, table, IN_SOURCE, &diff->source, diff->highest_xid,
-                               &guard->has_newer_row, err) &&
-           (!guard->has_newer_row ||
-            guard_ask_names(diff, table, UNIQUE_COLUMNS_SQL, &guard->unique_columns, err));
-}
-
 /* V13, the stopped job. A deleted row leaves no xmin, and the statistics don't tell who has deleted
  * it. So a missing row is safe to insert only if the table has never lost one. */
 static bool guard_find_deletes(struct diff_guard *guard, struct diff *diff,
@@ -101,7 +92,11 @@ bool diff_guard_init(struct diff_guard *guard, struct diff *diff, const struct d
         !guard_find_deletes(guard, diff, table, err)) {
         return false;
     }
-    ok = (diff->highest_xid == 0 || guard_find_newer_row(guard, diff, table, err)) &&
+    ok = (diff->highest_xid == 0 ||
+          diff_find_newer_row(diff, table, IN_SOURCE, &diff->source, diff->highest_xid,
+                              &guard->has_newer_row, err)) &&
+         (!guard->has_newer_row ||
+          guard_ask_names(diff, table, UNIQUE_COLUMNS_SQL, &guard->unique_columns, err)) &&
          (!diff->options.deletes || guard_ask_names(diff, table, FILLING_JOBS_SQL, &jobs, err));
     for (size_t i = 0; guard->other_job == NULL && i < jobs.count; i++) {
         if (strcmp(jobs.items[i], diff->config->job_name) != 0) {

@@ -19,12 +19,12 @@
 bool diff_find_job_session(struct diff *diff, int64_t *pid_out, struct err *err)
 {
     struct postgres *copy = diff->servers[IN_COPY];
-    char *job = postgres_quote_text(diff->config->job_name);
-    bool ok = diff_reach(diff, err) && (postgres_run(copy, mem_print(SESSIONS_SQL, job), err) ||
-                                        diff_fail(diff, IN_COPY, err));
+    const char *job = diff->config->job_name;
+    bool ok = diff_reach(diff, err) &&
+              (postgres_runf(copy, err, SESSIONS_SQL, postgres_literal(copy, job)) ||
+               diff_fail(diff, IN_COPY, err));
 
     *pid_out = ok && postgres_row_count(copy) > 0 ? postgres_number(copy, 0, 0) : 0;
-    free(job);
     return ok;
 }
 

@@ -115,10 +115,11 @@ void lookup_columns(const struct lookup *lookup, size_t index, char *differs, si
 static bool lookup_read_both(struct lookup *lookup, struct diff *diff,
                              const struct diff_table *table, struct err *err)
 {
-    return (diff_postgres_look_up(diff, table, IN_COPY, lookup, err) ||
+    return (DIFF_POSTGRES.look_up(diff, table, IN_COPY, lookup, err) ||
             diff_wrap_error(IN_COPY, err)) &&
            diff->options.await_replay(diff->options.arg, err) &&
-           (diff->kind->look_up(diff, table, lookup, err) || diff_wrap_error(IN_SOURCE, err));
+           (diff->kind->look_up(diff, table, IN_SOURCE, lookup, err) ||
+            diff_wrap_error(IN_SOURCE, err));
 }
 
 /* Loads and reads the next candidates of the `left` in the file, and at most *size. A timeout
@@ -196,9 +197,8 @@ static bool table_judge(const struct diff *diff, struct diff_table *table,
     if (table->counts[kind]++ < DIFF_EXAMPLES_MAX && table->comparison.key_count > 0) {
         const char *key = lookup->candidates[index].key;
         char *example = mem_print("(%.*s)", (int)strlen(key) - 2, key + 1);
-        char shown[TEXT_SHOWN_SIZE];
 
-        strlist_add(&table->examples[kind], mem_text(text_shown(example, shown)));
+        strlist_add(&table->examples[kind], mem_text(TEXT_SHOWN(example)));
         free(example);
     }
     return kind != DIFF_SURPLUS || diff->options.deletes;
@@ -211,12 +211,9 @@ static bool table_look(struct diff *diff, struct diff_table *table, bool is_seco
     struct lookup *lookup = mem_zero(sizeof(*lookup));
     int64_t size = LOOKUP_ROWS_MAX;
     struct diff_guard guard = {0};
-    bool ok = true;
+    bool ok = (!is_second || diff_guard_init(&guard, diff, table, err)) &&
+              diff_file_seek(from, list.from, err);
 
-    if (is_second) {
-        ok = diff_guard_init(&guard, diff, table, err);
-    }
-    ok = ok && diff_file_seek(from, list.from, err);
     table->candidates = (struct candidate_list){0};
     for (int64_t done = 0; ok && done < list.count; done += (int64_t)lookup->count) {
         diff->options.progress(diff->options.arg, table, is_second ? "second look" : "first look",
@@ -339,7 +336,6 @@ bool diff_look_again(struct diff *diff, struct err *err)
 
     for (size_t i = 0; ok && i < diff->count; i++) {
         struct diff_table *table = &diff->tables[i];
-        char number[NUMBER_SIZE];
 
         if (diff_total(table->written) + table->changed_meanwhile == 0) {
             continue;
@@ -347,7 +343,7 @@ bool diff_look_again(struct diff *diff, struct err *err)
         ok = table_scan(diff, table, found, &table->err) || diff_give_up(diff, table, err);
         if (table->candidates.count > 0) {
             strbuf_list(&table->differs, "; ", "after the repair, %s still %s",
-                        text_number(table->candidates.count, number),
+                        TEXT_NUMBER(table->candidates.count),
                         table->candidates.count == 1 ? "differs" : "differ");
         }
         table->candidates = (struct candidate_list){0};

@@ -37,11 +37,6 @@ static const char UNNAMED[] =
 
 /* ---- the server ---- */
 
-static void my_source_init(struct diff *diff)
-{
-    diff->mysql = mysql_client_new(diff->config);
-}
-
 /* V12, the source without xmin: one address may lead to several servers. */
 static bool my_source_ask_facts(struct diff *diff, struct err *err)
 {
@@ -78,18 +73,6 @@ static bool my_source_reach(struct diff *diff, struct err *err)
 {
     return mysql_client_is_connected(diff->mysql) ||
            (mysql_client_connect(diff->mysql, err) && my_source_ask_facts(diff, err));
-}
-
-static void my_source_disconnect(struct diff *diff)
-{
-    mysql_client_disconnect(diff->mysql);
-}
-
-static bool my_source_is_at_limit(const struct diff *diff)
-{
-    enum mysql_limit limit = mysql_client_limit_met(diff->mysql);
-
-    return limit == MYSQL_LIMIT_TIME || limit == MYSQL_LIMIT_SIZE;
 }
 
 bool diff_mysql_run(struct diff *diff, char *sql, struct err *err)
@@ -244,11 +227,12 @@ static bool my_table_ask_relation(struct diff *diff, const char *name, struct re
     return true;
 }
 
-static bool my_source_ask_relations(struct diff *diff, char *const *names, size_t count,
-                                    struct relation *relations_out, struct err *err)
+static bool my_source_ask_relations(struct diff *diff, enum table_side side, char *const *names,
+                                    size_t count, struct relation *relations_out, struct err *err)
 {
     bool ok = my_source_reach(diff, err) && my_source_ask_facts(diff, err);
 
+    assert(side == IN_SOURCE);
     for (size_t i = 0; ok && i < count; i++) {
         ok = my_table_ask_relation(diff, names[i], &relations_out[i], err);
     }
@@ -263,9 +247,8 @@ static struct strlist my_source_databases(const struct diff *diff)
     for (size_t i = 0; i < diff->count; i++) {
         const struct source_table *table = diff->tables[i].source_table;
 
-        if (table != NULL && table->table[0] != '\0' &&
-            !strlist_has(&databases, my_source_schema_of(diff, table))) {
-            strlist_add(&databases, mem_text(my_source_schema_of(diff, table)));
+        if (table != NULL && table->table[0] != '\0') {
+            strlist_add_once(&databases, mem_text(my_source_schema_of(diff, table)));
         }
     }
     return databases;
@@ -310,13 +293,14 @@ static bool my_table_ask_columns(struct diff *diff, const char *sql_name, struct
     return diff_mysql_run(diff, mem_print("SHOW FULL COLUMNS FROM %s", sql_name), err);
 }
 
-static bool my_source_describe(struct diff *diff, struct diff_table *table, struct err *err)
+static bool my_source_describe(struct diff *diff, struct diff_table *table, enum table_side side,
+                               struct err *err)
 {
     enum { KEY, COLUMN, ORDER };
     const struct mysql_client *client = diff->mysql;
     struct buffer sql = {0};
 
-    if (!my_table_ask_columns(diff, table->sql_names[IN_SOURCE], err)) {
+    if (!my_table_ask_columns(diff, table->sql_names[side], err)) {
         return false;
     }
     for (int row = 0; row < mysql_client_row_count(client); row++) {
@@ -342,15 +326,14 @@ static bool my_source_describe(struct diff *diff, struct diff_table *table, stru
                                  mysql_client_text(client, row, COLUMN),
                                  mysql_client_text(client, row, ORDER)[0]);
     }
-    table->defs[IN_SOURCE] = mysql_table_define(&table->mysql, table->sql_names[IN_SOURCE]);
+    table->defs[side] = mysql_table_define(&table->mysql, table->sql_names[side]);
     return true;
 }
 
 static bool my_source_has_rows(struct diff *diff, const struct diff_table *table,
-                               bool *has_rows_out, struct err *err)
+                               enum table_side side, bool *has_rows_out, struct err *err)
 {
-    if (!diff_mysql_run(diff, mem_print("SELECT 1 FROM %s LIMIT 1", table->sql_names[IN_SOURCE]),
-                        err)) {
+    if (!diff_mysql_run(diff, mem_print("SELECT 1 FROM %s LIMIT 1", table->sql_names[side]), err)) {
         return false;
     }
     *has_rows_out = mysql_client_row_count(diff->mysql) > 0;
@@ -468,10 +451,7 @@ static bool my_source_list_strays(struct diff *diff, struct strlist *entries, st
 }
 
 const struct diff_source DIFF_MYSQL = {
-    .init = my_source_init,
     .reach = my_source_reach,
-    .disconnect = my_source_disconnect,
-    .is_at_limit = my_source_is_at_limit,
     .ask_facts = my_source_ask_facts,
     .schema_of = my_source_schema_of,
     .sql_name = my_source_sql_name,

@@ -181,7 +181,7 @@ static bool reading_select(struct reading *reading, struct err *err)
 static bool reading_fetch_all(struct reading *reading, struct err *err)
 {
     reading->limit = KEYLESS_ROWS_MAX + 1;
-    if (!reading_select(reading, err) && !DIFF_MYSQL.is_at_limit(reading->diff)) {
+    if (!reading_select(reading, err) && !mysql_client_needs_fewer_rows(reading->diff->mysql)) {
         return false;
     }
     return reading->is_at_end ||
@@ -207,7 +207,7 @@ static bool reading_fetch(struct reading *reading, struct err *err)
                                   "source.exclude.columns to compare the others",
                                   err);
         }
-        if (reading->limit == 1 || !DIFF_MYSQL.is_at_limit(reading->diff)) {
+        if (reading->limit == 1 || !mysql_client_needs_fewer_rows(client)) {
             *err = trouble;
             return false;
         }
@@ -347,9 +347,10 @@ static bool lookup_find(struct lookup *lookup, struct diff *diff, const struct d
                           "both. Give that column the type text in the copy"));
 }
 
-bool diff_mysql_look_up(struct diff *diff, const struct diff_table *table, struct lookup *lookup,
-                        struct err *err)
+bool diff_mysql_look_up(struct diff *diff, const struct diff_table *table, enum table_side side,
+                        struct lookup *lookup, struct err *err)
 {
+    assert(side == IN_SOURCE);
     return lookup_find(lookup, diff, table, false, err);
 }
 

@@ -79,11 +79,8 @@ static bool table_ask_rows(struct diff *diff, const struct diff_table *table, en
     struct err unread;
 
     *has_rows_out = relation->id != 0;
-    if (relation->id == 0) {
-        return true;
-    }
-    if (side == IN_COPY ? diff_postgres_has_rows(diff, table, IN_COPY, has_rows_out, &unread)
-                        : diff->kind->has_rows(diff, table, has_rows_out, &unread)) {
+    if (relation->id == 0 ||
+        diff_reader(diff, side)->has_rows(diff, table, side, has_rows_out, &unread)) {
         return true;
     }
     diff_disconnect(diff);

@@ -301,11 +301,7 @@ static bool partitions_ask(const struct partitions *all, enum table_side side, c
     for (int column = 0; ok && column < 2; column++) {
         strlist_add(answers, mem_text(postgres_text(postgres, 0, column)));
     }
-    ok = ok && postgres_run(postgres, mem_text("COMMIT"), err);
-    if (!ok) {
-        diff_wrap_error(side, err);
-    }
-    return ok;
+    return (ok && postgres_run(postgres, mem_text("COMMIT"), err)) || diff_wrap_error(side, err);
 }
 
 #define BOUND_SQL                                                                                  \
@@ -512,20 +508,17 @@ static bool partition_compare_in_source(const struct partitions *all, const stru
 
 static bool partitions_compare(const struct partitions *all, enum table_side side, struct err *err)
 {
-    for (size_t i = 0; i < all->counts[side]; i++) {
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < all->counts[side]; i++) {
         const struct partition *part = &all->items[side][i];
 
-        if (part->table == NULL) {
-            continue;
-        }
-        if (side == IN_COPY && !partition_compare_in_copy(all, part, err)) {
-            return false;
-        }
-        if (side == IN_SOURCE && !partition_compare_in_source(all, part, err)) {
-            return false;
+        if (part->table != NULL) {
+            ok = side == IN_COPY ? partition_compare_in_copy(all, part, err)
+                                 : partition_compare_in_source(all, part, err);
         }
     }
-    return true;
+    return ok;
 }
 
 bool diff_list_partitions(struct diff *diff, struct err *err)

@@ -19,8 +19,14 @@ static const char SOURCE_COLUMNS_SQL[] =
 
 /* ---- either side ---- */
 
-bool diff_postgres_describe(struct diff *diff, struct diff_table *table, enum table_side side,
-                            struct err *err)
+static bool pg_source_ask_relations(struct diff *diff, enum table_side side, char *const *names,
+                                    size_t count, struct relation *relations_out, struct err *err)
+{
+    return relations_ask(diff->servers[side], names, count, relations_out, err);
+}
+
+static bool pg_source_describe(struct diff *diff, struct diff_table *table, enum table_side side,
+                               struct err *err)
 {
     struct postgres *postgres = diff->servers[side];
     struct postgres_tables tables = {0};
@@ -29,6 +35,13 @@ bool diff_postgres_describe(struct diff *diff, struct diff_table *table, enum ta
               postgres_tables_need(&tables, postgres, table->sql_names[side], &def, err) &&
               postgres_run(postgres, mem_text("COMMIT"), err);
 
+    if (side == IN_SOURCE && diff->config->source_publication != NULL) {
+        struct relation *source = &table->relations[IN_SOURCE];
+        char *name = mem_print(",%s,", diff->config->source_publication);
+
+        source->has_row_filter &= strstr(source->unfiltered_in, name) == NULL;
+        free(name);
+    }
     if (ok) {
         table->defs[side] = table_def_new(def->text);
     }
@@ -36,8 +49,8 @@ bool diff_postgres_describe(struct diff *diff, struct diff_table *table, enum ta
     return ok;
 }
 
-bool diff_postgres_has_rows(struct diff *diff, const struct diff_table *table, enum table_side side,
-                            bool *has_rows_out, struct err *err)
+static bool pg_source_has_rows(struct diff *diff, const struct diff_table *table,
+                               enum table_side side, bool *has_rows_out, struct err *err)
 {
     struct postgres *postgres = diff->servers[side];
 
@@ -53,8 +66,8 @@ bool diff_postgres_has_rows(struct diff *diff, const struct diff_table *table, e
     return true;
 }
 
-bool diff_postgres_look_up(struct diff *diff, const struct diff_table *table, enum table_side side,
-                           struct lookup *lookup, struct err *err)
+static bool pg_source_look_up(struct diff *diff, const struct diff_table *table,
+                              enum table_side side, struct lookup *lookup, struct err *err)
 {
     const struct side_scan scan = diff_scan_of(diff, table, side);
 
@@ -64,26 +77,10 @@ bool diff_postgres_look_up(struct diff *diff, const struct diff_table *table, en
 
 /* ---- the server ---- */
 
-static void pg_source_init(struct diff *diff)
-{
-    diff->servers[IN_SOURCE] = postgres_new_source(diff->config);
-    postgres_wait_with(diff->servers[IN_SOURCE], (struct patience){.timeout_ms = DIFF_ANSWER_MS});
-}
-
 static bool pg_source_reach(struct diff *diff, struct err *err)
 {
     return postgres_is_connected(diff->servers[IN_SOURCE]) ||
            postgres_connect(diff->servers[IN_SOURCE], err);
-}
-
-static void pg_source_disconnect(struct diff *diff)
-{
-    postgres_disconnect(diff->servers[IN_SOURCE]);
-}
-
-static bool pg_source_is_at_limit(const struct diff *diff)
-{
-    return postgres_fault(diff->servers[IN_SOURCE])->limit_met == POSTGRES_LIMIT_QUERY;
 }
 
 static bool pg_source_ask_facts(struct diff *diff, struct err *err)
@@ -97,12 +94,6 @@ static const char *pg_source_schema_of(const struct diff *diff, const struct sou
 {
     (void)diff;
     return table->schema;
-}
-
-static bool pg_source_ask_relations(struct diff *diff, char *const *names, size_t count,
-                                    struct relation *relations_out, struct err *err)
-{
-    return relations_ask(diff->servers[IN_SOURCE], names, count, relations_out, err);
 }
 
 static bool pg_source_check(const struct diff *diff, const struct diff_table *table,
@@ -160,18 +151,16 @@ static bool pg_source_list_others(struct diff *diff, struct other_tables *others
 static bool pg_source_list_strays(struct diff *diff, struct strlist *entries, struct err *err)
 {
     struct postgres *source = diff->servers[IN_SOURCE];
-    char *setting = postgres_quote_text(diff->config->source_excluded);
     struct buffer given = {0};
     bool ok;
 
-    strbuf_add(&given, "%s, '{0", setting);
+    strbuf_add(&given, "%s, '{0", postgres_literal(source, diff->config->source_excluded));
     for (size_t i = 0; i < diff->count; i++) {
         strbuf_add(&given, ",%" PRId64, diff->tables[i].relations[IN_SOURCE].id);
     }
     strbuf_add(&given, "}'");
     ok = postgres_run(source, postgres_query(STRAY_EXCLUSIONS_SQL, ":given", given.at), err);
     buffer_deinit(&given);
-    free(setting);
     for (int row = 0; ok && row < postgres_row_count(source); row++) {
         strlist_add(entries, mem_text(postgres_text(source, row, 0)));
     }
@@ -182,10 +171,9 @@ static bool pg_source_list_columns(struct diff *diff, const char *entry, column_
                                    void *arg, struct err *err)
 {
     struct postgres *source = diff->servers[IN_SOURCE];
-    char *quoted = postgres_quote_text(entry);
+    const char *quoted = postgres_literal(source, entry);
     bool ok = postgres_run(source, postgres_query(SOURCE_COLUMNS_SQL, ":entry", quoted), err);
 
-    free(quoted);
     for (int row = 0; ok && row < postgres_row_count(source); row++) {
         take(arg, &(struct source_column){.table_id = postgres_number(source, row, 0),
                                           .schema = postgres_text(source, row, 1),
@@ -195,37 +183,8 @@ static bool pg_source_list_columns(struct diff *diff, const char *entry, column_
     return ok;
 }
 
-static bool pg_source_describe(struct diff *diff, struct diff_table *table, struct err *err)
-{
-    if (diff->config->source_publication != NULL) {
-        struct relation *source = &table->relations[IN_SOURCE];
-        char *name = mem_print(",%s,", diff->config->source_publication);
-
-        source->has_row_filter &= strstr(source->unfiltered_in, name) == NULL;
-        free(name);
-    }
-    return diff_postgres_describe(diff, table, IN_SOURCE, err);
-}
-
-/* ---- its rows ---- */
-
-static bool pg_source_has_rows(struct diff *diff, const struct diff_table *table,
-                               bool *has_rows_out, struct err *err)
-{
-    return diff_postgres_has_rows(diff, table, IN_SOURCE, has_rows_out, err);
-}
-
-static bool pg_source_look_up(struct diff *diff, const struct diff_table *table,
-                              struct lookup *lookup, struct err *err)
-{
-    return diff_postgres_look_up(diff, table, IN_SOURCE, lookup, err);
-}
-
 const struct diff_source DIFF_POSTGRES = {
-    .init = pg_source_init,
     .reach = pg_source_reach,
-    .disconnect = pg_source_disconnect,
-    .is_at_limit = pg_source_is_at_limit,
     .ask_facts = pg_source_ask_facts,
     .schema_of = pg_source_schema_of,
     .sql_name = target_name_in_database,

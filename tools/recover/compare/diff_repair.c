@@ -271,9 +271,8 @@ static void repair_txn_count(const struct repair_txn *txn, FILE *refused)
         char *example = table->comparison.key_count == 0
                             ? mem_text("")
                             : mem_print("(%.*s): ", (int)strlen(key) - 2, key + 1);
-        char shown[TEXT_SHOWN_SIZE];
 
-        table->refused_why = mem_print("%s%s", text_shown(example, shown), txn->refusal.text);
+        table->refused_why = mem_print("%s%s", TEXT_SHOWN(example), txn->refusal.text);
         free(example);
     }
 }

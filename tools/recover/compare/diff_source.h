@@ -4,7 +4,8 @@
  *     diff_mysql.c         MySQL and MariaDB: the server and its catalog
  *     diff_mysql_rows.c    … and its rows
  *
- * The caller puts "the source" before an error, unless a call says otherwise. Main thread. */
+ * A call with a `side` also reads the copy, through DIFF_POSTGRES. The caller puts the side's name
+ * before an error, unless a call says otherwise. Main thread. */
 #ifndef DIFF_SOURCE_H
 #define DIFF_SOURCE_H
 
@@ -26,17 +27,14 @@ typedef void column_taker(void *arg, const struct source_column *column);
 struct diff_source {
     /* ---- the server ---- */
 
-    void (*init)(struct diff *diff);
     bool (*reach)(struct diff *diff, struct err *err); /* connects, unless that is done */
-    void (*disconnect)(struct diff *diff);
-    bool (*is_at_limit)(const struct diff *diff); /* as diff_side_at_limit */
     bool (*ask_facts)(struct diff *diff, struct err *err);
 
     /* ---- its catalog ---- */
 
     const char *(*schema_of)(const struct diff *diff, const struct source_table *table);
     char *(*sql_name)(const char *schema, const char *table); /* `schema` may be NULL */
-    bool (*ask_relations)(struct diff *diff, char *const *names, size_t count,
+    bool (*ask_relations)(struct diff *diff, enum table_side side, char *const *names, size_t count,
                           struct relation *relations_out, struct err *err);
     /* Once the topics' tables have their relations: completes the list, and refuses a source that
      * the events aren't from. Its errors are complete. */
@@ -47,32 +45,30 @@ struct diff_source {
     /* Gives at least those columns whose name `entry` ends with. */
     bool (*list_columns)(struct diff *diff, const char *entry, column_taker *take, void *arg,
                          struct err *err);
-    bool (*describe)(struct diff *diff, struct diff_table *table, struct err *err); /* sets defs */
+    /* Sets the side's entry of `defs`. */
+    bool (*describe)(struct diff *diff, struct diff_table *table, enum table_side side,
+                     struct err *err);
 
     /* ---- its rows ---- */
 
-    bool (*has_rows)(struct diff *diff, const struct diff_table *table, bool *has_rows_out,
-                     struct err *err);
+    bool (*has_rows)(struct diff *diff, const struct diff_table *table, enum table_side side,
+                     bool *has_rows_out, struct err *err);
     /* Gives each row, and sets `range_rows` and `losses`. It takes `rows` as an estimate. If the
      * table can't be read safely, it sets `not_compared`, and fails with ERR_NONE.
      * NULL = side_scan.h scans this source. */
     bool (*read_rows)(struct diff *diff, struct diff_table *table, row_taker *take, void *arg,
                       struct err *err);
-    /* Fills the source's versions. */
-    bool (*look_up)(struct diff *diff, const struct diff_table *table, struct lookup *lookup,
-                    struct err *err);
+    /* Fills the side's versions. */
+    bool (*look_up)(struct diff *diff, const struct diff_table *table, enum table_side side,
+                    struct lookup *lookup, struct err *err);
 };
 
 extern const struct diff_source DIFF_POSTGRES, DIFF_MYSQL;
 
-/* ---- diff_postgres.c: three of these calls, for either side ---- */
-
-MUST_CHECK bool diff_postgres_describe(struct diff *diff, struct diff_table *table,
-                                       enum table_side side, struct err *err);
-MUST_CHECK bool diff_postgres_has_rows(struct diff *diff, const struct diff_table *table,
-                                       enum table_side side, bool *has_rows_out, struct err *err);
-MUST_CHECK bool diff_postgres_look_up(struct diff *diff, const struct diff_table *table,
-                                      enum table_side side, struct lookup *lookup, struct err *err);
+static inline const struct diff_source *diff_reader(const struct diff *diff, enum table_side side)
+{
+    return side == IN_COPY ? &DIFF_POSTGRES : diff->kind;
+}
 
 /* ---- between diff_mysql.c and diff_mysql_rows.c ---- */
 
@@ -82,7 +78,7 @@ MUST_CHECK bool diff_mysql_run(struct diff *diff, char *sql, struct err *err);
 MUST_CHECK bool diff_mysql_read_rows(struct diff *diff, struct diff_table *table, row_taker *take,
                                      void *arg, struct err *err);
 MUST_CHECK bool diff_mysql_look_up(struct diff *diff, const struct diff_table *table,
-                                   struct lookup *lookup, struct err *err);
+                                   enum table_side side, struct lookup *lookup, struct err *err);
 
 /* As diff_mysql_look_up, with the rows' values, for diff_repair.c. */
 MUST_CHECK bool diff_mysql_read_values(struct diff *diff, const struct diff_table *table,

@@ -158,13 +158,7 @@ static const struct {
 
 static char *pattern_fill(const char *pattern, const char *value)
 {
-    struct buffer sql = {0};
-
-    for (const char *at; (at = strchr(pattern, '@')) != NULL; pattern = at + 1) {
-        strbuf_add(&sql, "%.*s%s", (int)(at - pattern), pattern, value);
-    }
-    strbuf_add(&sql, "%s", pattern);
-    return strbuf_take(&sql);
+    return strbuf_replace(mem_text(pattern), "@", value);
 }
 
 /* The type's name without its schema. */
@@ -463,10 +457,7 @@ bool form_init(struct compared_column *compared, const struct column_pair *pair)
             pattern_fill(is_sorted ? SORTED : outer, side == IN_COPY ? forms.copy : forms.source);
 
         if (pair->is_mysql && side == IN_COPY && pair->copy->kind == COLUMN_REAL) {
-            char *signed_zero = pattern;
-
-            pattern = pattern_fill(signed_zero, "(@ + 0::real)"); /* -0 is 0, as in mysql_select */
-            free(signed_zero);
+            pattern = strbuf_replace(pattern, "@", "(@ + 0::real)"); /* -0 is 0: mysql_select */
         }
         compared->forms[side] = form_of_column(pattern, compared->columns[side],
                                                source->is_list && !compared->is_plain);

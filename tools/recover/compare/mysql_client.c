@@ -65,6 +65,11 @@ enum mysql_limit mysql_client_limit_met(const struct mysql_client *client)
     return client->limit_met;
 }
 
+bool mysql_client_needs_fewer_rows(const struct mysql_client *client)
+{
+    return client->limit_met == MYSQL_LIMIT_TIME || client->limit_met == MYSQL_LIMIT_SIZE;
+}
+
 /* ---- the rows ---- */
 
 int mysql_client_row_count(const struct mysql_client *client)

@@ -57,5 +57,6 @@ enum mysql_limit {
 };
 
 enum mysql_limit mysql_client_limit_met(const struct mysql_client *client);
+bool mysql_client_needs_fewer_rows(const struct mysql_client *client); /* by that limit */
 
 #endif

@@ -87,10 +87,7 @@ bool relations_ask(struct postgres *postgres, char *const *names, size_t count,
     bool ok;
 
     for (size_t i = 0; i < count; i++) {
-        char *name = postgres_quote_text(names[i]);
-
-        strbuf_list(&list, ", ", "%s", name);
-        free(name);
+        strbuf_list(&list, ", ", "%s", postgres_literal(postgres, names[i]));
     }
     ok =
         run_without_jit(postgres, postgres_query(RELATIONS_SQL, ":names", strbuf_text(&list)), err);

@@ -15,12 +15,8 @@
 
 bool repair_lock(const struct side_scan *copy, struct err *err)
 {
-    char *table = side_scan_table(copy);
-    bool ok = side_scan_begin(copy->postgres, true, err) &&
-              postgres_run(copy->postgres, mem_print(LOCK_SQL, table), err);
-
-    free(table);
-    return ok;
+    return side_scan_begin(copy->postgres, true, err) &&
+           postgres_runf(copy->postgres, err, LOCK_SQL, side_scan_table(copy));
 }
 
 /* ---- the statements ---- */
@@ -104,13 +100,9 @@ static void repair_add_position(struct buffer *names, struct buffer *values,
 
     for (enum column_source source = FROM_TOPIC; source <= last; source++) {
         const struct column *column = def->parts[source];
-        bool is_written =
-            column != NULL && (version == NULL || strcasecmp(version, column->name) != 0);
 
-        for (size_t i = 0; is_written && i < def->key_count; i++) {
-            is_written = !table_key_has(&def->keys[i], (size_t)(column - def->columns));
-        }
-        if (!is_written) {
+        if (column == NULL || table_def_is_in_key(def, column) ||
+            (version != NULL && strcasecmp(version, column->name) == 0)) {
             continue;
         }
         strbuf_list(names, ", ", "%s", column->sql_name);
@@ -157,7 +149,7 @@ static char *repair_statement(const struct side_scan *copy, struct repair_positi
                               enum repair_op op, const struct repair_row *rows, size_t count)
 {
     const struct column *deleted = copy->comparison->deleted;
-    char *table = side_scan_table(copy);
+    const char *table = side_scan_table(copy);
     struct buffer sql = {0};
 
     strbuf_add(&sql, "SAVEPOINT repair; WITH written (hash) AS (");
@@ -177,14 +169,11 @@ static char *repair_statement(const struct side_scan *copy, struct repair_positi
     strbuf_add(&sql, " WHERE %s RETURNING 0::bigint", op == REPAIR_INSERT ? "true" : SCAN_AT_TID);
     for (size_t i = 0; i < copy->comparison->count; i++) {
         if (repair_writes(copy, op, i)) {
-            char *hash = side_scan_column_hash(copy, i);
-
-            strbuf_add(&sql, " # %s", hash);
-            free(hash);
+            strbuf_add(&sql, " # %s",
+                       postgres_keep(copy->postgres, side_scan_column_hash(copy, i)));
         }
     }
     strbuf_add(&sql, ") SELECT count(*), sum(hash) FROM written");
-    free(table);
     return sql.at; /* strbuf_take would copy a large row once more */
 }
 

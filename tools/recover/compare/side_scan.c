@@ -31,12 +31,14 @@ bool side_scan_begin(struct postgres *postgres, bool writes, struct err *err)
 
 /* ---- fragments of SQL ---- */
 
-char *side_scan_table(const struct side_scan *scan)
+const char *side_scan_table(const struct side_scan *scan)
 {
     const struct comparison_facts *facts = &scan->comparison->facts;
+    const char *name = facts->defs[scan->side]->name;
 
-    return mem_print("%s%s", facts->relations[scan->side]->is_partitioned ? "" : "ONLY ",
-                     facts->defs[scan->side]->name);
+    return facts->relations[scan->side]->is_partitioned
+               ? name
+               : postgres_keep(scan->postgres, mem_print("ONLY %s", name));
 }
 
 /* The hash of the columns [from, until): each column's hash is the seed of the next. That is
@@ -96,13 +98,15 @@ char *side_scan_column_hash(const struct side_scan *scan, size_t column)
     return hash;
 }
 
-static char *scan_is_deleted(const struct side_scan *scan)
+static const char *scan_is_deleted(const struct side_scan *scan)
 {
     const struct column *deleted = scan->comparison->deleted;
 
-    return scan->side == IN_SOURCE || deleted == NULL
-               ? mem_text("false")
-               : mem_print("coalesce(t.%s::text IN ('true', '1'), false)", deleted->sql_name);
+    if (scan->side == IN_SOURCE || deleted == NULL) {
+        return "false";
+    }
+    return postgres_keep(scan->postgres, mem_print("coalesce(t.%s::text IN ('true', '1'), false)",
+                                                   deleted->sql_name));
 }
 
 /* Where the block range begins. Multiplying range and count by a power of two changes nothing. */
@@ -114,11 +118,9 @@ static int64_t scan_first_block(const struct side_scan *scan, int64_t block_rang
 /* FROM and WHERE for the block range's rows. */
 static char *scan_block_range(const struct side_scan *scan, int64_t block_range)
 {
-    char *table = side_scan_table(scan);
-    char *is_deleted = scan_is_deleted(scan);
     struct buffer sql = {0};
 
-    strbuf_add(&sql, "FROM %s t WHERE NOT %s", table, is_deleted);
+    strbuf_add(&sql, "FROM %s t WHERE NOT %s", side_scan_table(scan), scan_is_deleted(scan));
     if (scan->blocks == 0 && block_range > 0) {
         strbuf_add(&sql, " AND false");
     }
@@ -130,8 +132,6 @@ static char *scan_block_range(const struct side_scan *scan, int64_t block_range)
         strbuf_add(&sql, " AND t.ctid < '(%" PRId64 ",0)'",
                    scan_first_block(scan, block_range + 1));
     }
-    free(is_deleted);
-    free(table);
     return strbuf_take(&sql);
 }
 
@@ -225,16 +225,14 @@ bool side_scan_measure(struct side_scan *scan, struct err *err)
 /* The planner can't know how few buckets there are, and might sort the rows. */
 bool side_scan_ask_sums(const struct side_scan *scan, int64_t block_range, struct err *err)
 {
-    char *id = scan_id(scan);
-    char *hash = scan_hash(scan, 0, scan->comparison->count, "0");
-    char *rows = scan_block_range(scan, block_range);
+    const char *id = postgres_keep(scan->postgres, scan_id(scan));
+    const char *hash =
+        postgres_keep(scan->postgres, scan_hash(scan, 0, scan->comparison->count, "0"));
+    const char *rows = postgres_keep(scan->postgres, scan_block_range(scan, block_range));
     char *sql = mem_print(BEGIN_SQL "SET LOCAL enable_sort = off; "
                                     "SELECT %s & %d, count(*), sum(%s) %s GROUP BY 1; COMMIT",
                           "READ ONLY", id, SCAN_BUCKETS - 1, hash, rows);
 
-    free(id);
-    free(hash);
-    free(rows);
     return postgres_ask(scan->postgres, sql, err);
 }
 
@@ -243,9 +241,10 @@ bool side_scan_ask_sums(const struct side_scan *scan, int64_t block_range, struc
 bool side_scan_open_rows(const struct side_scan *scan, int64_t block_range,
                          const uint8_t buckets[SCAN_BUCKETS / 8], struct err *err)
 {
-    char *id = scan_id(scan);
-    char *outputs = side_scan_row_outputs(scan, "t.xmin", TID_SQL);
-    char *rows = scan_block_range(scan, block_range);
+    const char *id = postgres_keep(scan->postgres, scan_id(scan));
+    const char *outputs =
+        postgres_keep(scan->postgres, side_scan_row_outputs(scan, "t.xmin", TID_SQL));
+    const char *rows = postgres_keep(scan->postgres, scan_block_range(scan, block_range));
     struct buffer sql = {0};
 
     strbuf_add(&sql, BEGIN_SQL "DECLARE block_range NO SCROLL CURSOR FOR SELECT %s %s", "READ ONLY",
@@ -256,9 +255,6 @@ bool side_scan_open_rows(const struct side_scan *scan, int64_t block_range,
     }
     strbuf_add(&sql, "', 'hex'), (%s & %d)::int) = 1; " FETCH_SQL, id, SCAN_BUCKETS - 1,
                SCAN_ROWS_MAX);
-    free(id);
-    free(outputs);
-    free(rows);
     return postgres_ask(scan->postgres, strbuf_take(&sql), err);
 }
 
@@ -289,8 +285,6 @@ bool side_scan_lookup(const struct side_scan *scan, const char *const *keys, siz
                       size_t values_bytes, struct err *err)
 {
     const struct comparison *comparison = scan->comparison;
-    char *table = side_scan_table(scan);
-    char *is_deleted = scan_is_deleted(scan);
     struct buffer sql = {0};
 
     strbuf_add(&sql, "SELECT n - 1, version, is_deleted, hashes, tid");
@@ -301,7 +295,7 @@ bool side_scan_lookup(const struct side_scan *scan, const char *const *keys, siz
                    SCAN_ROW_MIB_MAX << 20, values_bytes);
     }
     strbuf_add(&sql, " FROM (SELECT k.n, t.xmin AS version, %s AS is_deleted, " TID_SQL " AS tid, ",
-               is_deleted);
+               scan_is_deleted(scan));
     side_scan_add_hashes(scan, &sql);
     strbuf_add(&sql, " AS hashes");
     if (values_bytes > 0) {
@@ -311,15 +305,11 @@ bool side_scan_lookup(const struct side_scan *scan, const char *const *keys, siz
     }
     strbuf_add(&sql, " FROM (SELECT n, key::text[] FROM unnest(ARRAY[");
     for (size_t i = 0; i < count; i++) {
-        char *key = keys[i] == NULL ? mem_text("NULL") : postgres_quote_text(keys[i]);
-
-        strbuf_add(&sql, "%s%s", i == 0 ? "" : ",", key);
-        free(key);
+        strbuf_add(&sql, "%s%s", i == 0 ? "" : ",", postgres_literal(scan->postgres, keys[i]));
     }
     strbuf_add(&sql,
                "]::text[]) WITH ORDINALITY u (key, n) OFFSET 0) k JOIN %s t ON %s OFFSET 0) found",
-               table, comparison->key_count > 0 ? comparison->matches[scan->side] : SCAN_AT_TID);
-    free(is_deleted);
-    free(table);
+               side_scan_table(scan),
+               comparison->key_count > 0 ? comparison->matches[scan->side] : SCAN_AT_TID);
     return postgres_run(scan->postgres, strbuf_take(&sql), err);
 }

@@ -84,12 +84,12 @@ void side_scan_add_key(const struct side_scan *scan, struct buffer *sql);
 void side_scan_add_hashes(const struct side_scan *scan, struct buffer *sql); /* LOOKUP_HASHES */
 void side_scan_add_values(const struct side_scan *scan, struct buffer *sql); /* LOOKUP_VALUES */
 
-/* ---- for repair.c; the caller frees the texts ---- */
+/* ---- for repair.c ---- */
 
-/* The table, for FROM or UPDATE. */
-char *side_scan_table(const struct side_scan *scan);
+/* The table, for FROM or UPDATE: a piece of postgres_keep. */
+const char *side_scan_table(const struct side_scan *scan);
 
-/* SQL for the hash of the compared column at that index. */
+/* SQL for the hash of the compared column at that index. The caller frees it. */
 char *side_scan_column_hash(const struct side_scan *scan, size_t column);
 
 /* SQL: `t` is the row with the tid in `k.key`. */
