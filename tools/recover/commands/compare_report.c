@@ -49,16 +49,15 @@ static size_t report_count(const struct diff *diff, enum verdict verdict)
 
 /* ---- for people ---- */
 
-/* Names and keys come from outside, and may have control characters. */
-static void report_print(const char *text)
+/* Names and keys come from outside, and may have control characters. Frees the line. */
+static void report_print(char *line)
 {
-    size_t room = TEXT_CLEAN_GROWTH * strlen(text) + 1;
-    char *clean = mem_zero(room);
+    const size_t room = TEXT_CLEAN_GROWTH * strlen(line) + 1;
 
-    memcpy(clean, text, strlen(text) + 1);
-    text_clean(clean, room);
-    puts(clean);
-    free(clean);
+    line = mem_grow(line, room, 1);
+    text_clean(line, room);
+    puts(line);
+    free(line);
 }
 
 static void result_add_counts(struct buffer *result, const int64_t counts[DIFF_KINDS],
@@ -142,8 +141,7 @@ static void report_examples(const struct diff_table *table)
                        table->examples[kind].items[i]);
         }
     }
-    report_print(line.at);
-    buffer_deinit(&line);
+    report_print(strbuf_take(&line));
 }
 
 /* What repair has done with a table that differs, or would do. */
@@ -172,8 +170,7 @@ static void report_repair(const struct compare *compare, const struct diff_table
         result_add_rows(&line, table->refused, "refused, as ");
         strbuf_add(&line, "%s", table->refused > 0 ? table->refused_why : "");
     }
-    report_print(line.at);
-    buffer_deinit(&line);
+    report_print(strbuf_take(&line));
 }
 
 /* output.table.include also narrows the tables that it doesn't name, which is easy to miss. */
@@ -182,12 +179,10 @@ static void report_unmapped(const struct table_settings *settings, const struct 
     const struct comparison *comparison = &table->comparison;
     const char *lists = settings->include == NULL ? "exclude" : "exclude or include";
     bool has_only_key = comparison->count > 0 && comparison->count == comparison->key_count;
-    char *line = mem_print("%s: output.table.%s leaves out %s%s", table->name,
-                           settings->exclude == NULL ? "include" : lists, comparison->unmapped.at,
-                           has_only_key ? ", so only the key is compared" : "");
 
-    report_print(line);
-    free(line);
+    report_print(mem_print("%s: output.table.%s leaves out %s%s", table->name,
+                           settings->exclude == NULL ? "include" : lists, comparison->unmapped.at,
+                           has_only_key ? ", so only the key is compared" : ""));
 }
 
 static void report_details(const struct compare *compare, const struct diff_table *table)
@@ -201,21 +196,15 @@ static void report_details(const struct compare *compare, const struct diff_tabl
         report_examples(table);
     }
     if (table_cascades(table) != NULL) {
-        char *line = mem_print("%s: cascades may give no events, and the source has %s",
-                               table->name, table_cascades(table));
-
-        report_print(line);
-        free(line);
+        report_print(mem_print("%s: cascades may give no events, and the source has %s",
+                               table->name, table_cascades(table)));
     }
     if (table_is_refused(compare, table) || (compare->is_repair && differs)) {
         report_repair(compare, table);
     }
     if (table->placement.size > 0 && verdict_of(table) == VERDICT_DIFFERS) {
-        char *line = mem_print("BEGIN; %sCOMMIT;", table->placement.at);
-
         puts("To give the copy the source's partitions, run this there:");
-        report_print(line);
-        free(line);
+        report_print(mem_print("BEGIN; %sCOMMIT;", table->placement.at));
     }
     if (table->comparison.advice.size > 0) {
         char *all = mem_text(table->comparison.advice.at);
@@ -223,7 +212,7 @@ static void report_details(const struct compare *compare, const struct diff_tabl
         puts("The events have columns that the copy lacks. To get them, run this there, then "
              "repair:");
         for (char *rest = all, *line; (line = strsep(&rest, "\n")) != NULL && rest != NULL;) {
-            report_print(line);
+            report_print(mem_text(line));
         }
         free(all);
     }
@@ -239,9 +228,8 @@ static void report_others(const struct compare *compare)
                    others->items[i]);
     }
     if (line.size > 0) {
-        report_print(line.at);
+        report_print(strbuf_take(&line));
     }
-    buffer_deinit(&line);
     if (compare->diff->log_statements.size > 0) {
         printf("Debezium loses changes with the source's binary log as it is. Put these values "
                "into the server's options, run this there, and then let the application "
@@ -290,8 +278,7 @@ static void report_text(const struct compare *compare)
             strbuf_add(&line, "%s%*s  ", table->name, width - (int)strlen(table->name),
                        table_is_judged(table) ? TEXT_NUMBER(table->rows) : "");
             result_add(&line, table);
-            report_print(line.at);
-            buffer_deinit(&line);
+            report_print(strbuf_take(&line));
         }
     }
     for (size_t i = 0; i < diff->count; i++) {

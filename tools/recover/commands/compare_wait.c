@@ -188,9 +188,7 @@ static void proof_note(void *arg, struct survey_partition *partition, const stru
 
     (void)partition;
     proof->has_records = true;
-    if (!strlist_has(&proof->prefixes, connector)) {
-        strlist_add(&proof->prefixes, mem_text(connector));
-    }
+    strlist_add_once(&proof->prefixes, mem_text(connector));
     if (proof->highest_xid == 0 || xid_is_newer(&proof->looked, source->xid, proof->highest_xid)) {
         proof->highest_xid = source->xid;
     }
@@ -209,9 +207,8 @@ static void proof_note(void *arg, struct survey_partition *partition, const stru
     /* The time counts, too: an event from before a restore may have a higher position. */
     if (!change->is_snapshot_read && at.order >= proof->looked.lsn &&
         (source->time_ms > 0 || proof->needs_source_time ? source->time_ms : at.time_ms) >=
-            proof->looked.now_ms &&
-        !strlist_has(&proof->connectors, connector)) {
-        strlist_add(&proof->connectors, mem_text(connector));
+            proof->looked.now_ms) {
+        strlist_add_once(&proof->connectors, mem_text(connector));
     }
 }
 
