@@ -59,7 +59,6 @@ static size_t put_special(struct buffer *writer, const uint8_t *bytes, size_t si
     static const char SHORT[] = {['\b'] = 'b', ['\t'] = 't',  ['\n'] = 'n', ['\f'] = 'f',
                                  ['\r'] = 'r', ['\"'] = '\"', ['\\'] = '\\'};
     size_t run = 0;
-    size_t valid;
 
     if (bytes[0] < sizeof(SHORT) && SHORT[bytes[0]] != '\0') {
         buffer_put(writer, (char[]){'\\', SHORT[bytes[0]]}, 2);
@@ -72,18 +71,19 @@ static size_t put_special(struct buffer *writer, const uint8_t *bytes, size_t si
     while (run < size && bytes[run] >= 0x80) {
         run++;
     }
-    valid = text_valid((const char *)bytes, run);
-    buffer_put(writer, bytes, valid);
-    if (valid == run) {
-        return run;
+    for (size_t at = 0; at < run; at++) {
+        const size_t valid = text_valid((const char *)bytes + at, run - at);
+
+        buffer_put(writer, bytes + at, valid);
+        at += valid;
+        if (at < run && is_valid == NULL) {
+            buffer_put(writer, "\xEF\xBF\xBD", 3);
+        } else if (at < run) {
+            buffer_put(writer, bytes + at, 1);
+            *is_valid = false;
+        }
     }
-    if (is_valid == NULL) {
-        buffer_put(writer, "\xEF\xBF\xBD", 3);
-    } else {
-        buffer_put(writer, bytes + valid, 1);
-        *is_valid = false;
-    }
-    return valid + 1;
+    return run;
 }
 
 static inline void put_string(struct buffer *writer, const void *bytes, size_t size, bool *is_valid)

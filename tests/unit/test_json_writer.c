@@ -169,11 +169,26 @@ static void bytes_become_base64(void **state)
     buffer_deinit(&writer);
 }
 
+/* If each byte began a new search for the run's end, this would take hours. */
+static void a_long_run_of_bytes_that_are_not_utf_8_is_read_once(void **state)
+{
+    enum { SIZE = 4 << 20 };
+    static char bytes[SIZE];
+    struct buffer writer = {0};
+
+    (void)state;
+    memset(bytes, 0xFF, SIZE);
+    assert_false(json_put_exact_string(&writer, bytes, SIZE));
+    assert_int_equal(writer.size, SIZE + 2);
+    buffer_deinit(&writer);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(texts_are_quoted_and_escaped),
         cmocka_unit_test(what_is_not_utf_8_becomes_a_letter_that_says_so),
+        cmocka_unit_test(a_long_run_of_bytes_that_are_not_utf_8_is_read_once),
         cmocka_unit_test(every_byte_is_escaped_wherever_it_stands),
         cmocka_unit_test(whole_numbers_have_all_their_digits),
         cmocka_unit_test(real_numbers_are_short_and_read_back_the_same),
