@@ -8,14 +8,14 @@
 #include "formats/json_map.h"
 #include "formats/json_time.h"
 #include "formats/json_writer.h"
+#include "formats/proto_wire.h"
 
-#include <endian.h>
 #include <inttypes.h>
 
 enum { EMPTY_VALUES_MAX = 100000 };
 
 struct decoder {
-    const uint8_t *at, *end;
+    struct proto_bytes rest;
     struct buffer *json;
     struct err *err;
     struct avro_choices *choices; /* NULL = nobody needs them */
@@ -36,31 +36,17 @@ static bool decode(struct decoder *in, const struct avro_type *type);
 
 /* ---- what numbers and sizes are made of ---- */
 
-static bool take_long_number(struct decoder *in, int64_t *number_out)
-{
-    uint64_t bits = 0;
-
-    for (unsigned shift = 0; shift < 64 && in->at < in->end; shift += 7) {
-        uint8_t byte = *in->at++;
-
-        bits |= (uint64_t)(byte & 0x7F) << shift;
-        if (byte < 0x80) {
-            *number_out = (int64_t)(bits >> 1 ^ (0 - (bits & 1)));
-            return true;
-        }
-    }
-    return FAULT(in, in->at == in->end ? "the bytes end here" : "a number has more than 64 bits");
-}
-
 static inline bool take_number(struct decoder *in, int64_t *number_out)
 {
-    if (in->at < in->end && *in->at < 0x80) {
-        uint8_t byte = *in->at++;
+    uint64_t bits;
 
-        *number_out = byte >> 1 ^ -(byte & 1);
-        return true;
+    if (!proto_take_varint(&in->rest, &bits)) {
+        return FAULT(in, in->rest.end - in->rest.at <= PROTO_VARINT_BYTES_MAX
+                             ? "the bytes end here"
+                             : "a number has more than 64 bits");
     }
-    return take_long_number(in, number_out);
+    *number_out = (int64_t)(bits >> 1 ^ (0 - (bits & 1)));
+    return true;
 }
 
 /* The next bytes of a type that has a size of its own, or a number of them before it. */
@@ -72,12 +58,13 @@ static bool take_bytes(struct decoder *in, const struct avro_type *type, const u
     if (!type->is_fixed && !take_number(in, &size)) {
         return false;
     }
-    if (size < 0 || size > in->end - in->at) {
-        return FAULT(in, "its size is wrong for the %td bytes that are left", in->end - in->at);
+    if (size < 0 || size > in->rest.end - in->rest.at) {
+        return FAULT(in, "its size is wrong for the %td bytes that are left",
+                     in->rest.end - in->rest.at);
     }
-    *bytes_out = in->at;
+    *bytes_out = in->rest.at;
     *size_out = (size_t)size;
-    in->at += size;
+    in->rest.at += size;
     return true;
 }
 
@@ -139,29 +126,20 @@ static bool decode_text(struct decoder *in, const struct avro_type *type)
 
 static bool decode_real(struct decoder *in, bool is_float)
 {
-    ptrdiff_t size = is_float ? sizeof(float) : sizeof(double);
+    union {
+        uint64_t bits;
+        float small;
+        double real;
+    } number;
 
-    if (in->end - in->at < size) {
+    if (!proto_take_fixed(&in->rest, is_float ? sizeof(float) : sizeof(double), &number.bits)) {
         return FAULT(in, "the bytes end here");
     }
     if (is_float) {
-        uint32_t bits;
-        float number;
-
-        memcpy(&bits, in->at, sizeof(bits));
-        bits = le32toh(bits);
-        memcpy(&number, &bits, sizeof(number));
-        json_put_float(in->json, number);
+        json_put_float(in->json, number.small);
     } else {
-        uint64_t bits;
-        double number;
-
-        memcpy(&bits, in->at, sizeof(bits));
-        bits = le64toh(bits);
-        memcpy(&number, &bits, sizeof(number));
-        json_put_double(in->json, number);
+        json_put_double(in->json, number.real);
     }
-    in->at += size;
     return true;
 }
 
@@ -182,16 +160,13 @@ static bool decode_time(struct decoder *in, const struct avro_type *type)
     const int64_t first = -62167219200; /* second of the year 0 */
     const int64_t last = 253402300799;  /* of the year 9999 */
     const int64_t day = 86400;
-    int64_t units = 1; /* a second */
+    const int64_t units = type->units;
     int64_t number;
     int64_t seconds;
     int64_t fraction = 0;
 
     if (!take_number(in, &number)) {
         return false;
-    }
-    for (uint32_t i = 0; i < type->digits; i++) {
-        units *= 10;
     }
     if (type->kind == AVRO_DATE) {
         seconds = number >= first / day && number <= last / day ? number * day : last + 1;
@@ -236,14 +211,14 @@ static bool decode_uuid(struct decoder *in, const struct avro_type *type)
 
 static bool decode_boolean(struct decoder *in)
 {
-    if (in->at == in->end) {
+    if (in->rest.at == in->rest.end) {
         return FAULT(in, "the bytes end here");
     }
-    if (*in->at > 1) {
+    if (*in->rest.at > 1) {
         return FAULT(in, "is neither true nor false");
     }
-    buffer_put(in->json, *in->at == 1 ? "true" : "false", *in->at == 1 ? 4 : 5);
-    in->at++;
+    buffer_put(in->json, *in->rest.at == 1 ? "true" : "false", *in->rest.at == 1 ? 4 : 5);
+    in->rest.at++;
     return true;
 }
 
@@ -305,10 +280,7 @@ static bool decode_record(struct decoder *in, const struct avro_type *type)
     for (const struct avro_part *part = type->parts; part < type->parts + type->count; part++) {
         put_name(in->json, part);
         if (!decode(in, part->type)) {
-            size_t size;
-            const char *name = avro_part_name(part, &size);
-
-            json_trail_name(&in->trail, name, size);
+            json_trail_name(&in->trail, part->name, part->name_size);
             return false;
         }
     }
@@ -478,8 +450,8 @@ size_t avro_branch_of(const struct avro *avro, const void *datum, size_t size)
     if (avro->root->kind != AVRO_UNION) {
         return 0;
     }
-    in.at = datum;
-    in.end = in.at + size;
+    in.rest.at = datum;
+    in.rest.end = in.rest.at + size;
     in.err = &ignored;
     return take_part(&in, avro->root, &branch) ? (size_t)(branch - avro->root->parts)
                                                : avro->root->count;
@@ -492,8 +464,8 @@ bool avro_decode(const struct avro *avro, const void *datum, size_t size, unsign
     struct decoder in;
     bool ok;
 
-    in.at = datum;
-    in.end = in.at + size;
+    in.rest.at = datum;
+    in.rest.end = in.rest.at + size;
     in.json = json;
     in.err = err;
     in.choices = choices;
@@ -507,8 +479,8 @@ bool avro_decode(const struct avro *avro, const void *datum, size_t size, unsign
     in.trail.is_full = false;
     ok = decode(&in, avro->root) && check_size(&in);
     json_map_deinit(&in.keys);
-    if (ok && in.at < in.end) {
-        ok = FAULT(&in, "%td bytes follow the last value", in.end - in.at);
+    if (ok && in.rest.at < in.rest.end) {
+        ok = FAULT(&in, "%td bytes follow the last value", in.rest.end - in.rest.at);
     }
     if (!ok) {
         json->size = before;

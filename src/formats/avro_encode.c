@@ -125,17 +125,12 @@ static bool encode_missing(struct encoder *out, const struct avro_part *part)
  * is none. */
 static uint32_t find_field(const struct avro_type *type, yyjson_val *key, uint32_t next)
 {
-    const struct avro_part *part;
-
-    if (next < type->count) {
-        size_t size;
-        const char *name = avro_part_name(&type->parts[next], &size);
-
-        if (yyjson_equals_strn(key, name, size)) {
-            return next;
-        }
+    if (next < type->count &&
+        yyjson_equals_strn(key, type->parts[next].name, type->parts[next].name_size)) {
+        return next;
     }
-    part = avro_part_named(type, key);
+    const struct avro_part *part = avro_part_named(type, key);
+
     return part == NULL ? type->count : (uint32_t)(part - type->parts);
 }
 
@@ -170,10 +165,7 @@ static bool encode_fields(struct encoder *out, const struct avro_type *type, yyj
         const struct avro_part *part = &type->parts[i];
 
         if (values[i] != NULL ? !encode(out, part->type, values[i]) : !encode_missing(out, part)) {
-            size_t size;
-            const char *name = avro_part_name(part, &size);
-
-            json_trail_name(&out->trail, name, size);
+            json_trail_name(&out->trail, part->name, part->name_size);
             return false;
         }
     }
@@ -382,21 +374,6 @@ static bool encode_union(struct encoder *out, const struct avro_type *type, yyjs
 
 /* ---- any value ---- */
 
-static bool encode_inside(struct encoder *out, const struct avro_type *type, yyjson_val *value)
-{
-    if (type->kind == AVRO_UNION) {
-        return encode_union(out, type, value);
-    }
-    if (type->kind == AVRO_ARRAY) {
-        return yyjson_is_arr(value) ? encode_array(out, type, value)
-                                    : avro_refuse(type, value, out->err);
-    }
-    if (!yyjson_is_obj(value)) {
-        return avro_refuse(type, value, out->err);
-    }
-    return type->kind == AVRO_MAP ? encode_map(out, type, value) : encode_record(out, type, value);
-}
-
 static bool encode(struct encoder *out, const struct avro_type *type, yyjson_val *value)
 {
     bool ok;
@@ -410,7 +387,17 @@ static bool encode(struct encoder *out, const struct avro_type *type, yyjson_val
         return FAULT(out, "more than %d values are inside each other", AVRO_DEPTH_MAX);
     }
     out->depth++;
-    ok = encode_inside(out, type, value);
+    if (type->kind == AVRO_UNION) {
+        ok = encode_union(out, type, value);
+    } else if (type->kind == AVRO_ARRAY && yyjson_is_arr(value)) {
+        ok = encode_array(out, type, value);
+    } else if (type->kind == AVRO_MAP && yyjson_is_obj(value)) {
+        ok = encode_map(out, type, value);
+    } else if (type->kind == AVRO_RECORD && yyjson_is_obj(value)) {
+        ok = encode_record(out, type, value);
+    } else {
+        ok = avro_refuse(type, value, out->err);
+    }
     out->depth--;
     return ok;
 }
@@ -487,11 +474,8 @@ static bool encode_either(const struct avro *avro, yyjson_val *json, yyjson_val 
     if (was_json) {
         return encode_root(avro, json, size, choices, datum, err);
     }
-    if (was_text || json == NULL) {
-        return encode_root(avro, text, size, choices, datum, err);
-    }
     /* A string takes any text. Only an object or a list that fits another type is more likely. */
-    if (has_kind(avro->root, AVRO_STRING) && !yyjson_is_ctn(json)) {
+    if (was_text || json == NULL || (has_kind(avro->root, AVRO_STRING) && !yyjson_is_ctn(json))) {
         return encode_root(avro, text, size, choices, datum, err);
     }
     return encode_root(avro, json, size, choices, datum, err) ||

@@ -87,16 +87,10 @@ static void avro_describe(struct field_build *build, struct field_type *type,
         }
         for (const struct avro_part *part = from->parts; part < from->parts + from->count; part++) {
             const struct field_source member = {.describe = avro_describe, .part = part->type};
-            struct field_type *added;
-            char *name = NULL;
+            char *name =
+                part->name == NULL ? NULL : mem_print("%.*s", (int)part->name_size, part->name);
+            struct field_type *added = field_build_add(build, name, member);
 
-            if (from->kind == AVRO_RECORD) {
-                size_t size;
-                const char *at = avro_part_name(part, &size);
-
-                name = mem_print("%.*s", (int)size, at);
-            }
-            added = field_build_add(build, name, member);
             added->has_default = part->has_default;
             if (part->has_default && part->preset->plain != NULL) {
                 added->default_value = field_default_copy(yyjson_doc_get_root(part->preset->plain));

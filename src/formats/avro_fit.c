@@ -94,9 +94,7 @@ static enum avro_fit fit_record(const struct avro_type *type, yyjson_val *object
     size_t found = 0;
 
     for (const struct avro_part *part = type->parts; part < type->parts + type->count; part++) {
-        size_t size;
-        const char *name = avro_part_name(part, &size);
-        yyjson_val *value = yyjson_obj_iter_getn(&fields, name, size);
+        yyjson_val *value = yyjson_obj_iter_getn(&fields, part->name, part->name_size);
 
         if (value == NULL ? part->preset == NULL && avro_null_branch(part->type) == NULL
                           : fit_of(part->type, value, false, form) == FIT_NOT) {

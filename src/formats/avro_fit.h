@@ -27,7 +27,8 @@ static inline void avro_put_number(struct buffer *datum, int64_t number)
     }
 }
 
-/* Appends a value that has no others inside. false: it doesn't fit, and the datum is as before. */
+/* Appends a value that has no others inside. false: it doesn't fit, and the caller has to
+ * drop what was appended. */
 bool avro_put_scalar(struct buffer *datum, const struct avro_type *type, yyjson_val *value,
                      enum avro_bytes_form form);
 

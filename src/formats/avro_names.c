@@ -44,21 +44,17 @@ struct avro_choice avro_choice_of(const struct avro_type *choice, const struct a
 
 static int compare_name(const char *name, size_t size, const struct avro_part *part)
 {
-    size_t other_size;
-    const char *other = avro_part_name(part, &other_size);
-
-    if (size != other_size) {
-        return size < other_size ? -1 : 1;
+    if (size != part->name_size) {
+        return size < part->name_size ? -1 : 1;
     }
-    return memcmp(name, other, size);
+    return memcmp(name, part->name, size);
 }
 
 static int compare_parts(const void *a, const void *b)
 {
-    size_t size;
-    const char *name = avro_part_name(*(const struct avro_part *const *)a, &size);
+    const struct avro_part *part = *(const struct avro_part *const *)a;
 
-    return compare_name(name, size, *(const struct avro_part *const *)b);
+    return compare_name(part->name, part->name_size, *(const struct avro_part *const *)b);
 }
 
 const struct avro_part *avro_part_named(const struct avro_type *type, yyjson_val *name)
@@ -86,10 +82,8 @@ bool avro_sort_parts(struct avro_type *type, struct err *err)
     qsort(type->by_name, type->count, sizeof(*type->by_name), compare_parts);
     for (uint32_t i = 1; i < type->count && type->kind == AVRO_RECORD; i++) {
         if (compare_parts(&type->by_name[i - 1], &type->by_name[i]) == 0) {
-            size_t size;
-            const char *name = avro_part_name(type->by_name[i], &size);
-
-            return err_set(err, ERR_SETTINGS, 0, "two fields have the name %.*s", (int)size, name);
+            return err_set(err, ERR_SETTINGS, 0, "two fields have the name %.*s",
+                           (int)type->by_name[i]->name_size, type->by_name[i]->name);
         }
     }
     return true;

@@ -2,12 +2,12 @@
  * lost. */
 #include "formats/avro_decimal.h"
 #include "formats/avro_fit.h"
+#include "formats/json_reader.h"
 #include "formats/json_time.h"
 #include "formats/json_writer.h"
 #include "formats/proto_wire.h"
 
 #include <ctype.h>
-#include <endian.h>
 #include <math.h>
 #include <stdckdint.h>
 #include <stdio.h>
@@ -19,22 +19,13 @@ void avro_put_long_number(struct buffer *datum, int64_t number)
 
 /* ---- numbers ---- */
 
-/* Also one in a text. */
-static bool read_number(yyjson_val *value, yyjson_val *number_out)
-{
-    const char *text = yyjson_is_raw(value) ? yyjson_get_raw(value) : yyjson_get_str(value);
-
-    return text != NULL &&
-           yyjson_read_number(text, number_out, 0, NULL, NULL) == text + yyjson_get_len(value);
-}
-
 static bool read_whole(yyjson_val *value, int64_t *whole_out)
 {
     const double end = 9223372036854775808.0;
     yyjson_val number;
     double real;
 
-    if (!read_number(value, &number)) {
+    if (!json_read_number(value, &number)) {
         return false;
     }
     if (yyjson_is_int(&number)) {
@@ -49,47 +40,19 @@ static bool read_whole(yyjson_val *value, int64_t *whole_out)
     return true;
 }
 
-static bool read_real(yyjson_val *value, double *real_out)
-{
-    yyjson_val number;
-
-    if (read_number(value, &number)) {
-        *real_out = yyjson_get_num(&number);
-    } else if (yyjson_equals_str(value, "NaN")) {
-        *real_out = NAN;
-    } else if (yyjson_equals_str(value, "Infinity")) {
-        *real_out = INFINITY;
-    } else if (yyjson_equals_str(value, "-Infinity")) {
-        *real_out = -INFINITY;
-    } else {
-        return false;
-    }
-    return true;
-}
-
+/* Little-endian, as all our processors are. */
 static bool put_real(struct buffer *datum, bool is_float, yyjson_val *value)
 {
     double real;
-    float single;
-    uint64_t bits;
-    uint32_t single_bits;
 
-    if (!read_real(value, &real)) {
+    if (!json_read_real(value, &real) || (is_float && isinf((float)real) && !isinf(real))) {
         return false;
     }
-    if (!is_float) {
-        memcpy(&bits, &real, sizeof(bits));
-        bits = htole64(bits);
-        buffer_put(datum, &bits, sizeof(bits));
-        return true;
+    if (is_float) {
+        buffer_put(datum, &(float){(float)real}, sizeof(float));
+    } else {
+        buffer_put(datum, &real, sizeof(real));
     }
-    single = (float)real;
-    if (isinf(single) && !isinf(real)) {
-        return false;
-    }
-    memcpy(&single_bits, &single, sizeof(single_bits));
-    single_bits = htole32(single_bits);
-    buffer_put(datum, &single_bits, sizeof(single_bits));
     return true;
 }
 
@@ -101,7 +64,6 @@ static bool read_time(const struct avro_type *type, yyjson_val *value, int64_t *
     const int64_t day = 86400;
     const char *text = yyjson_get_str(value);
     size_t size = yyjson_get_len(value);
-    int64_t units = 1; /* a second */
     int64_t seconds;
     uint32_t nanos;
     char clock[48];
@@ -117,14 +79,11 @@ static bool read_time(const struct avro_type *type, yyjson_val *value, int64_t *
         *number_out = seconds / day;
         return seconds % day == 0 && nanos == 0;
     }
-    for (uint32_t i = 0; i < type->digits; i++) {
-        units *= 10;
-    }
     /* A local time has no zone; one with a zone would be moved. */
     return !(type->kind == AVRO_TIME && (seconds < 0 || seconds >= day)) &&
            !(type->kind == AVRO_LOCAL_TIMESTAMP && strpbrk(text + 10, "+-") != NULL) &&
-           !ckd_mul(number_out, seconds, units) &&
-           !ckd_add(number_out, *number_out, nanos / (1000000000 / units));
+           !ckd_mul(number_out, seconds, type->units) &&
+           !ckd_add(number_out, *number_out, nanos / (1000000000 / type->units));
 }
 
 /* All that Avro writes as a number. */
@@ -185,7 +144,7 @@ static bool put_uuid(struct buffer *datum, const char *text, size_t size)
 
 static bool put_decimal(struct buffer *datum, const struct avro_type *type, yyjson_val *value)
 {
-    const char *text = yyjson_is_raw(value) ? yyjson_get_raw(value) : yyjson_get_str(value);
+    const char *text = json_number_text(value);
     uint8_t bytes[AVRO_DECIMAL_BYTES];
     size_t size;
     size_t left = type->size;
@@ -271,8 +230,8 @@ static bool put_boolean(struct buffer *datum, yyjson_val *value)
     return true;
 }
 
-static bool put_scalar(struct buffer *datum, const struct avro_type *type, yyjson_val *value,
-                       enum avro_bytes_form form)
+bool avro_put_scalar(struct buffer *datum, const struct avro_type *type, yyjson_val *value,
+                     enum avro_bytes_form form)
 {
     switch (type->kind) {
     case AVRO_NULL:
@@ -312,16 +271,4 @@ static bool put_scalar(struct buffer *datum, const struct avro_type *type, yyjso
         break;
     }
     return false;
-}
-
-bool avro_put_scalar(struct buffer *datum, const struct avro_type *type, yyjson_val *value,
-                     enum avro_bytes_form form)
-{
-    size_t before = datum->size;
-
-    if (!put_scalar(datum, type, value, form)) {
-        datum->size = before;
-        return false;
-    }
-    return true;
 }

@@ -128,10 +128,12 @@ static bool name_part(struct build *build, struct avro_part *part, yyjson_val *n
     buffer_put(&json, ":", 1);
     part->json = json.at;
     part->json_size = json.size;
+    part->name = json.at + 2;
+    part->name_size = size;
     return json.size == size + 4 || err_set(build->err, ERR_SETTINGS, 0,
                                             "a name has a quote, a backslash or a control "
                                             "character: %.*s",
-                                            (int)size, json.at + 2);
+                                            (int)size, part->name);
 }
 
 /* ---- logical types ---- */
@@ -216,6 +218,10 @@ static void set_logical(struct build *build, struct avro_type *type, yyjson_val 
         type->kind = kind;
         type->precision = (uint32_t)precision;
         type->digits = kind == AVRO_DECIMAL ? (uint32_t)scale : LOGICAL[i].digits;
+        type->units = 1;
+        for (uint32_t digit = 0; digit < LOGICAL[i].digits; digit++) {
+            type->units *= 10;
+        }
         return;
     }
     if (misses_decimal(type, value)) {
@@ -229,7 +235,6 @@ static const struct avro_type *build_union(struct build *build, yyjson_val *valu
                                            const char *space)
 {
     struct avro_type *type = new_type(build, AVRO_UNION, yyjson_arr_size(value));
-    struct avro_part *part = type->parts;
     const uint64_t field = build->field;
     size_t others = 0; /* than null */
     yyjson_val *branch;
@@ -238,12 +243,11 @@ static const struct avro_type *build_union(struct build *build, yyjson_val *valu
 
     yyjson_arr_foreach(value, i, count, branch)
     {
-        part->type = build_type(build, branch, space);
-        if (part->type == NULL) {
+        type->parts[i].type = build_type(build, branch, space);
+        if (type->parts[i].type == NULL) {
             return NULL;
         }
-        others += part->type->kind != AVRO_NULL;
-        part++;
+        others += type->parts[i].type->kind != AVRO_NULL;
     }
     type->choice_field = others > 1 ? field | 1 : 0;
     return type;
@@ -334,7 +338,6 @@ static const struct avro_type *build_named(struct build *build, enum avro_kind k
     const char *name = yyjson_get_str(yyjson_obj_get(value, "name"));
     yyjson_val *list = yyjson_obj_get(value, kind == AVRO_RECORD ? "fields" : "symbols");
     struct avro_type *type = new_type(build, kind, yyjson_arr_size(list));
-    const uint64_t none = UINT64_MAX;
 
     if (name == NULL) {
         err_set(build->err, ERR_SETTINGS, 0, "%s %s has no name", kind == AVRO_ENUM ? "an" : "a",
@@ -349,7 +352,7 @@ static const struct avro_type *build_named(struct build *build, enum avro_kind k
     avro_note_logical_type(type, value);
     if (kind == AVRO_FIXED) {
         type->is_fixed = true;
-        type->size = number_of(value, "size", none);
+        type->size = number_of(value, "size", UINT64_MAX);
         set_logical(build, type, value);
         if (type->size > INT32_MAX) {
             err_set(build->err, ERR_SETTINGS, 0, "%s has no valid size", type->name);

@@ -52,6 +52,8 @@ struct avro_part {
     const struct avro_type *type; /* NULL: a symbol */
     char *json; /* of a field or a symbol: `,"name":`; there are at least AVRO_NAME_ROOM bytes */
     size_t json_size;
+    const char *name; /* within `json`, so no zero byte follows it */
+    size_t name_size;
     struct avro_default *preset; /* of a field; NULL = none */
     bool has_default;            /* … and that default isn't null */
 };
@@ -61,6 +63,7 @@ struct avro_type {
     uint32_t count;  /* of parts */
     uint32_t digits; /* of a second's fraction; of a decimal, behind the point */
     uint32_t precision;
+    int64_t units; /* of a time: so many make a second */
     bool is_fixed; /* has `size` bytes, not a number of them before it */
     size_t size;
     struct avro_part *parts;
@@ -77,13 +80,6 @@ struct avro {
     struct avro_type *types; /* the newest first */
     char *decimal_mistake;   /* for avro_decimal_mistake */
 };
-
-/* A field's or a symbol's own name. */
-static inline const char *avro_part_name(const struct avro_part *part, size_t *size_out)
-{
-    *size_out = part->json_size - 4;
-    return part->json + 2;
-}
 
 /* Fills `by_name`. ERR_SETTINGS: two fields have one name, and SQL would only see the first. */
 MUST_CHECK bool avro_sort_parts(struct avro_type *type, struct err *err);

@@ -1,5 +1,6 @@
 #include "formats/field_type.h"
 
+#include "base/count.h"
 #include "base/mem.h"
 
 #include <limits.h>
@@ -11,65 +12,56 @@
 #define STRUCTURED DEBEZIUM "time.Structured"
 
 /* FIELD_ANY: the name means what its base type says. */
-static const struct {
+static const struct logical_type {
     const char *name;
     enum field_kind kind;
     int digits;
+    const char *extension_type;
 } LOGICAL_TYPES[] = {
-    {CONNECT "Decimal", FIELD_DECIMAL, 0},
-    {CONNECT "Date", FIELD_DATE, 0},
-    {CONNECT "Time", FIELD_TIME, 3},
-    {CONNECT "Timestamp", FIELD_TIMESTAMP, 3},
-    {DEBEZIUM "time.Date", FIELD_DATE, 0},
-    {DEBEZIUM "time.IsoDate", FIELD_DATE, 0},
-    {DEBEZIUM "time.Time", FIELD_TIME, 3},
-    {DEBEZIUM "time.MicroTime", FIELD_TIME, 6},
-    {DEBEZIUM "time.NanoTime", FIELD_TIME, 9},
-    {DEBEZIUM "time.IsoTime", FIELD_TIME, 6},
-    {DEBEZIUM "time.ZonedTime", FIELD_ZONED_TIME, 6},
-    {DEBEZIUM "time.Timestamp", FIELD_TIMESTAMP, 3},
-    {DEBEZIUM "time.MicroTimestamp", FIELD_TIMESTAMP, 6},
-    {DEBEZIUM "time.NanoTimestamp", FIELD_TIMESTAMP, 9},
-    {DEBEZIUM "time.IsoTimestamp", FIELD_TIMESTAMP, 6},
-    {DEBEZIUM "time.ZonedTimestamp", FIELD_INSTANT, 6},
-    {DEBEZIUM "time.MicroDuration", FIELD_DURATION, 6},
-    {DEBEZIUM "time.NanoDuration", FIELD_DURATION, 9},
-    {DEBEZIUM "time.Interval", FIELD_DURATION, 6},
-    {DEBEZIUM "data.VariableScaleDecimal", FIELD_VARIABLE_DECIMAL, 0},
-    {DEBEZIUM "data.Json", FIELD_JSON, 0},
-    {DEBEZIUM "data.Bits", FIELD_BITS, 0},
-    {DEBEZIUM "data.Uuid", FIELD_UUID, 0},
-    {DEBEZIUM "data.Xml", FIELD_XML, 0},
-    {DEBEZIUM "data.geometry.Point", FIELD_POINT, 0},
-    {DEBEZIUM "data.geometry.Geometry", FIELD_GEOMETRY, 0},
-    {DEBEZIUM "data.geometry.Geography", FIELD_GEOMETRY, 0},
-    {STRUCTURED "Date", FIELD_DATE, 0},
-    {STRUCTURED "Time", FIELD_TIME, 6},
-    {STRUCTURED "ZonedTime", FIELD_ZONED_TIME, 6},
-    {STRUCTURED "Timestamp", FIELD_TIMESTAMP, 6},
-    {STRUCTURED "ZonedTimestamp", FIELD_INSTANT, 6},
-    {STRUCTURED "Duration", FIELD_DURATION, 6},
-    {DEBEZIUM "time.Year", FIELD_ANY, 0},
-    {DEBEZIUM "data.Enum", FIELD_ANY, 0},
-    {DEBEZIUM "data.EnumSet", FIELD_ANY, 0},
-    {DEBEZIUM "data.Ltree", FIELD_ANY, 0},
-    {DEBEZIUM "data.Tsvector", FIELD_ANY, 0},
-    {DEBEZIUM "data.DoubleVector", FIELD_ANY, 0},
-    {DEBEZIUM "data.FloatVector", FIELD_ANY, 0},
-    {DEBEZIUM "data.SparseVector", FIELD_ANY, 0},
-    {DEBEZIUM "data.SparseDoubleVector", FIELD_ANY, 0},
-    {DEBEZIUM "data.geometry.Circle", FIELD_ANY, 0},
-    {DEBEZIUM "data.geometry.Line", FIELD_ANY, 0},
-};
-
-static const struct {
-    const char *name, *type;
-} EXTENSION_TYPES[] = {
-    {DEBEZIUM "data.geometry.Geometry", "geometry"},
-    {DEBEZIUM "data.geometry.Geography", "geography"},
-    {DEBEZIUM "data.DoubleVector", "vector"},
-    {DEBEZIUM "data.FloatVector", "halfvec"},
-    {DEBEZIUM "data.SparseDoubleVector", "sparsevec"},
+    {CONNECT "Decimal", .kind = FIELD_DECIMAL},
+    {CONNECT "Date", .kind = FIELD_DATE},
+    {CONNECT "Time", FIELD_TIME, .digits = 3},
+    {CONNECT "Timestamp", FIELD_TIMESTAMP, .digits = 3},
+    {DEBEZIUM "time.Date", .kind = FIELD_DATE},
+    {DEBEZIUM "time.IsoDate", .kind = FIELD_DATE},
+    {DEBEZIUM "time.Time", FIELD_TIME, .digits = 3},
+    {DEBEZIUM "time.MicroTime", FIELD_TIME, .digits = 6},
+    {DEBEZIUM "time.NanoTime", FIELD_TIME, .digits = 9},
+    {DEBEZIUM "time.IsoTime", FIELD_TIME, .digits = 6},
+    {DEBEZIUM "time.ZonedTime", FIELD_ZONED_TIME, .digits = 6},
+    {DEBEZIUM "time.Timestamp", FIELD_TIMESTAMP, .digits = 3},
+    {DEBEZIUM "time.MicroTimestamp", FIELD_TIMESTAMP, .digits = 6},
+    {DEBEZIUM "time.NanoTimestamp", FIELD_TIMESTAMP, .digits = 9},
+    {DEBEZIUM "time.IsoTimestamp", FIELD_TIMESTAMP, .digits = 6},
+    {DEBEZIUM "time.ZonedTimestamp", FIELD_INSTANT, .digits = 6},
+    {DEBEZIUM "time.MicroDuration", FIELD_DURATION, .digits = 6},
+    {DEBEZIUM "time.NanoDuration", FIELD_DURATION, .digits = 9},
+    {DEBEZIUM "time.Interval", FIELD_DURATION, .digits = 6},
+    {DEBEZIUM "data.VariableScaleDecimal", .kind = FIELD_VARIABLE_DECIMAL},
+    {DEBEZIUM "data.Json", .kind = FIELD_JSON},
+    {DEBEZIUM "data.Bits", .kind = FIELD_BITS},
+    {DEBEZIUM "data.Uuid", .kind = FIELD_UUID},
+    {DEBEZIUM "data.Xml", .kind = FIELD_XML},
+    {DEBEZIUM "data.geometry.Point", .kind = FIELD_POINT},
+    {DEBEZIUM "data.geometry.Geometry", FIELD_GEOMETRY, .extension_type = "geometry"},
+    {DEBEZIUM "data.geometry.Geography", FIELD_GEOMETRY, .extension_type = "geography"},
+    {STRUCTURED "Date", .kind = FIELD_DATE},
+    {STRUCTURED "Time", FIELD_TIME, .digits = 6},
+    {STRUCTURED "ZonedTime", FIELD_ZONED_TIME, .digits = 6},
+    {STRUCTURED "Timestamp", FIELD_TIMESTAMP, .digits = 6},
+    {STRUCTURED "ZonedTimestamp", FIELD_INSTANT, .digits = 6},
+    {STRUCTURED "Duration", FIELD_DURATION, .digits = 6},
+    {DEBEZIUM "time.Year", .kind = FIELD_ANY},
+    {DEBEZIUM "data.Enum", .kind = FIELD_ANY},
+    {DEBEZIUM "data.EnumSet", .kind = FIELD_ANY},
+    {DEBEZIUM "data.Ltree", .kind = FIELD_ANY},
+    {DEBEZIUM "data.Tsvector", .kind = FIELD_ANY},
+    {DEBEZIUM "data.DoubleVector", FIELD_ANY, .extension_type = "vector"},
+    {DEBEZIUM "data.FloatVector", FIELD_ANY, .extension_type = "halfvec"},
+    {DEBEZIUM "data.SparseVector", .kind = FIELD_ANY},
+    {DEBEZIUM "data.SparseDoubleVector", FIELD_ANY, .extension_type = "sparsevec"},
+    {DEBEZIUM "data.geometry.Circle", .kind = FIELD_ANY},
+    {DEBEZIUM "data.geometry.Line", .kind = FIELD_ANY},
 };
 
 static const struct {
@@ -121,7 +113,7 @@ const struct field_type *field_type_item(const struct field_type *type)
 
 enum field_kind field_kind_named(const char *name)
 {
-    for (size_t i = 0; name != NULL && i < sizeof(BASES) / sizeof(BASES[0]); i++) {
+    for (size_t i = 0; name != NULL && i < COUNT(BASES); i++) {
         if (strcmp(name, BASES[i].name) == 0) {
             return BASES[i].kind;
         }
@@ -165,7 +157,7 @@ static bool name_begins(const char *name, const char *beginning)
 void field_type_set_logical(struct field_type *type, const char *name, yyjson_val *parameters)
 {
     const char *labels = field_text(parameters, "allowed");
-    size_t at = 0;
+    const struct logical_type *known = NULL;
 
     /* A hashed column has `masked`, too. */
     type->is_masked = yyjson_obj_get(parameters, "masked") != NULL ||
@@ -173,32 +165,26 @@ void field_type_set_logical(struct field_type *type, const char *name, yyjson_va
     if (name != NULL && strcmp(name, DEBEZIUM "data.Enum") == 0) {
         type->labels = mem_text(labels != NULL ? labels : "");
     }
-    for (size_t i = 0; name != NULL && i < sizeof(EXTENSION_TYPES) / sizeof(EXTENSION_TYPES[0]);
-         i++) {
-        if (strcmp(EXTENSION_TYPES[i].name, name) == 0) {
-            type->extension_type = EXTENSION_TYPES[i].type;
-        }
+    for (size_t i = 0; name != NULL && known == NULL && i < COUNT(LOGICAL_TYPES); i++) {
+        known = strcmp(LOGICAL_TYPES[i].name, name) == 0 ? &LOGICAL_TYPES[i] : NULL;
     }
-    while (at < sizeof(LOGICAL_TYPES) / sizeof(LOGICAL_TYPES[0]) &&
-           (name == NULL || strcmp(LOGICAL_TYPES[at].name, name) != 0)) {
-        at++;
-    }
-    if (at == sizeof(LOGICAL_TYPES) / sizeof(LOGICAL_TYPES[0])) {
+    if (known == NULL) {
         type->is_unknown =
             name_begins(name, DEBEZIUM "time.") || name_begins(name, DEBEZIUM "data.");
         return;
     }
-    if (LOGICAL_TYPES[at].kind == FIELD_ANY) {
+    type->extension_type = known->extension_type;
+    if (known->kind == FIELD_ANY) {
         return;
     }
     type->is_structured = name_begins(name, STRUCTURED);
-    if (LOGICAL_TYPES[at].kind == FIELD_DECIMAL) {
+    if (known->kind == FIELD_DECIMAL) {
         field_type_make_decimal(type, field_text(parameters, "scale"),
                                 field_text(parameters, "connect.decimal.precision"));
         return;
     }
-    type->kind = LOGICAL_TYPES[at].kind;
-    type->digits = LOGICAL_TYPES[at].digits;
+    type->kind = known->kind;
+    type->digits = known->digits;
     if (type->kind == FIELD_BITS) {
         /* A `bit varying` without a limit has the length INT_MAX. */
         (void)field_parameter(field_text(parameters, "length"), 1, INT_MAX - 1, &type->digits);

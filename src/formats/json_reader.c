@@ -5,6 +5,7 @@
 #include "base/mem.h"
 
 #include <ctype.h>
+#include <math.h>
 #include <stdlib.h>
 #include <string.h>
 #include <yyjson.h>
@@ -122,4 +123,37 @@ void json_reader_reset(struct json_reader *reader)
     free(reader->pool);
     free(reader->text);
     *reader = (struct json_reader){.is_verbatim = reader->is_verbatim};
+}
+
+/* ---- numbers ---- */
+
+const char *json_number_text(yyjson_val *value)
+{
+    return yyjson_is_raw(value) ? yyjson_get_raw(value) : yyjson_get_str(value);
+}
+
+bool json_read_number(yyjson_val *value, yyjson_val *number_out)
+{
+    const char *text = json_number_text(value);
+
+    return text != NULL &&
+           yyjson_read_number(text, number_out, 0, NULL, NULL) == text + yyjson_get_len(value);
+}
+
+bool json_read_real(yyjson_val *value, double *real_out)
+{
+    yyjson_val number;
+
+    if (json_read_number(value, &number)) {
+        *real_out = yyjson_get_num(&number);
+    } else if (yyjson_equals_str(value, "NaN")) {
+        *real_out = NAN;
+    } else if (yyjson_equals_str(value, "Infinity")) {
+        *real_out = INFINITY;
+    } else if (yyjson_equals_str(value, "-Infinity")) {
+        *real_out = -INFINITY;
+    } else {
+        return false;
+    }
+    return true;
 }

@@ -29,6 +29,16 @@ struct yyjson_val *json_reader_read(struct json_reader *reader, const char *text
 /* Frees all that it holds. It can go on reading. */
 void json_reader_reset(struct json_reader *reader);
 
+/* For the encoders, which read numbers as YYJSON_TYPE_RAW: a number as it stands in the JSON, or a
+ * text, which may have one. NULL: the value is neither. */
+const char *json_number_text(struct yyjson_val *value);
+
+/* False: that text isn't one number from its first byte to its last. */
+bool json_read_number(struct yyjson_val *value, struct yyjson_val *number_out);
+
+/* The same, but it also takes the texts "NaN", "Infinity" and "-Infinity". */
+bool json_read_real(struct yyjson_val *value, double *real_out);
+
 /* A newer SQLite calls a text with more levels malformed. The words say what is wrong with it. */
 enum { JSON_READER_DEPTH_MAX = 1000 };
 #define JSON_READER_TOO_DEEP "is too deep: more than 1000 lists and objects are inside each other"

@@ -495,12 +495,12 @@ static bool put_any(struct decoder *decoder, const struct proto_message *message
                     struct proto_bytes in, unsigned depth)
 {
     struct buffer *json = decoder->json;
-    struct proto_value url = {0};
-    struct proto_value contents = {0};
+    struct proto_value url = {.number = 1, .wire = PROTO_SIZED};
+    struct proto_value contents = {.number = 2, .wire = PROTO_SIZED};
     const struct proto_message *type;
     bool ok = true;
 
-    if (!proto_take_pair(in, PROTO_SIZED, &url, PROTO_SIZED, &contents)) {
+    if (!proto_take_pair(in, &url, &contents)) {
         return proto_refuse_bytes(message, decoder->err);
     }
     if (url.bits == 0) {

@@ -174,18 +174,6 @@ static bool add_enum(const struct descriptor *in, const struct proto_message *pa
     return proto_check_size(in->proto, in->err);
 }
 
-/* A string is as it is, but bytes have C's escapes. */
-static struct proto_text default_of(const struct descriptor *in, struct proto_text text,
-                                    bool escaped)
-{
-    if (text.at != NULL && escaped) {
-        char *copy = proto_keep(in->proto, text.at, text.size);
-
-        text = (struct proto_text){.at = copy, .size = proto_unescape(copy, text.size)};
-    }
-    return text;
-}
-
 /* The numbers are those of confluent/meta.proto. */
 static void add_params(const struct descriptor *in, struct proto_field *field,
                        struct proto_bytes options)
@@ -217,7 +205,7 @@ static bool add_field(const struct descriptor *in, struct proto_message *message
         .name = text_of(in, bytes, NAME).at,
         .json_name = text_of(in, bytes, JSON_NAME).at,
         .type_name = text_of(in, bytes, TYPE_NAME).at,
-        .default_value = default_of(in, text_of(in, bytes, DEFAULT), type == PROTO_BYTES),
+        .default_value = text_of(in, bytes, DEFAULT),
         .number = (uint32_t)number,
         .oneof = PROTO_NONE,
         .repeated = label == REPEATED,
@@ -235,6 +223,13 @@ static bool add_field(const struct descriptor *in, struct proto_message *message
     }
     if (!apply_options(in, bytes, packed, &features, &features.packed)) {
         return false;
+    }
+    /* A string is as it is, but bytes have C's escapes. */
+    if (type == PROTO_BYTES && field.default_value.at != NULL) {
+        char *copy = proto_keep(in->proto, field.default_value.at, field.default_value.size);
+
+        field.default_value =
+            (struct proto_text){.at = copy, .size = proto_unescape(copy, field.default_value.size)};
     }
     field.type = (enum proto_type)type;
     field.required = label == REQUIRED || features.required;

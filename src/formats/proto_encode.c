@@ -3,6 +3,7 @@
  * The members of an object may come in any order. The fields are written by number, as Google's
  * serializers do: so equal messages are equal bytes. What has its size before it is written behind
  * one byte for the size; longer sizes push it back. */
+#include "formats/json_reader.h"
 #include "formats/proto_forms.h"
 #include "formats/proto_scalar.h"
 
@@ -389,7 +390,7 @@ static bool put_bare(struct encoder *encoder, const struct proto_field *field, y
 static bool put_form(struct encoder *encoder, const struct proto_field *field, yyjson_val *value)
 {
     const enum proto_form form = field->message->form;
-    const char *text = proto_number_text(value);
+    const char *text = json_number_text(value);
 
     return (text != NULL && proto_read_form(form, text, yyjson_get_len(value), encoder->datum)) ||
            unfit(encoder, field, value, proto_form_wanted(form));

@@ -12,19 +12,18 @@
 
 enum { SECOND_NS = 1000000000, FRACTION_DIGITS = 9 };
 
-bool proto_take_pair(struct proto_bytes in, enum proto_wire_type first_wire,
-                     struct proto_value *first, enum proto_wire_type second_wire,
-                     struct proto_value *second)
+bool proto_take_pair(struct proto_bytes in, struct proto_value *first, struct proto_value *second)
 {
     while (in.at < in.end) {
         struct proto_value value;
 
-        if (!proto_take_value(&in, &value) || (value.number == 1 && value.wire != first_wire) ||
-            (value.number == 2 && value.wire != second_wire)) {
+        if (!proto_take_value(&in, &value) ||
+            (value.number == first->number && value.wire != first->wire) ||
+            (value.number == second->number && value.wire != second->wire)) {
             return false;
         }
-        if (value.number <= 2) {
-            *(value.number == 1 ? first : second) = value;
+        if (value.number == first->number || value.number == second->number) {
+            *(value.number == first->number ? first : second) = value;
         }
     }
     return true;
@@ -109,24 +108,20 @@ const struct proto_message *proto_any_type(const struct proto *proto, const char
 /* Seconds with a fraction of up to nine digits: 1, 1.5, -0.25 */
 static void put_duration(struct buffer *json, int64_t seconds, int32_t nanos)
 {
-    char digits[FRACTION_DIGITS + 1];
-    int size = FRACTION_DIGITS;
-    int32_t fraction = abs(nanos);
+    char text[FRACTION_DIGITS + 1];
+    size_t size = sizeof(text);
 
     buffer_put(json, "-", seconds == 0 && nanos < 0);
     json_put_int(json, seconds);
-    if (fraction == 0) {
+    if (nanos == 0) {
         return;
     }
-    digits[0] = '.';
-    for (int i = FRACTION_DIGITS; i > 0; i--) {
-        digits[i] = (char)('0' + fraction % 10);
-        fraction /= 10;
-    }
-    while (digits[size] == '0') {
+    /* The point replaces the 1 that keeps the zeros behind it. */
+    *json_digits((uint64_t)abs(nanos) + SECOND_NS, text + size) = '.';
+    while (text[size - 1] == '0') {
         size--;
     }
-    buffer_put(json, digits, (size_t)size + 1);
+    buffer_put(json, text, size);
 }
 
 /* "name,address.city" */
@@ -155,20 +150,15 @@ enum { DECIMAL_DIGITS = 1000 }; /* that avro_decimal.h can do */
 static bool put_decimal(const struct proto_message *message, struct proto_bytes in,
                         struct buffer *json, struct err *err)
 {
-    struct proto_value number = {0};
-    int32_t scale = 0;
+    struct proto_value number = {.number = 1, .wire = PROTO_SIZED};
+    struct proto_value third = {.number = 3, .wire = PROTO_VARINT};
     size_t start = json->size;
 
-    while (in.at < in.end) {
-        struct proto_value value;
-
-        if (!proto_take_value(&in, &value) || (value.number == 1 && value.wire != PROTO_SIZED) ||
-            (value.number == 3 && value.wire != PROTO_VARINT)) {
-            return proto_refuse_bytes(message, err);
-        }
-        number = value.number == 1 ? value : number;
-        scale = value.number == 3 ? (int32_t)value.bits : scale;
+    if (!proto_take_pair(in, &number, &third)) {
+        return proto_refuse_bytes(message, err);
     }
+    const int32_t scale = (int32_t)third.bits;
+
     if (number.bits > AVRO_DECIMAL_BYTES || scale > DECIMAL_DIGITS || scale < -DECIMAL_DIGITS) {
         return err_set(err, ERR_CONTENT, 0,
                        "a %s is past the limit of %d digits, or of a scale from -%d to %d",
@@ -184,12 +174,12 @@ static bool put_decimal(const struct proto_message *message, struct proto_bytes 
 
 static bool put_seconds(enum proto_form form, struct proto_bytes in, struct buffer *json)
 {
-    struct proto_value first = {0};
-    struct proto_value second = {0};
+    struct proto_value first = {.number = 1, .wire = PROTO_VARINT};
+    struct proto_value second = {.number = 2, .wire = PROTO_VARINT};
     int64_t seconds;
     int32_t nanos;
 
-    if (!proto_take_pair(in, PROTO_VARINT, &first, PROTO_VARINT, &second)) {
+    if (!proto_take_pair(in, &first, &second)) {
         return false;
     }
     seconds = (int64_t)first.bits;

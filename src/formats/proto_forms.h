@@ -5,10 +5,9 @@
 
 #include "formats/proto_wire.h"
 
-/* The last values of the fields 1 and 2, if they are there. false: the bytes are damaged, or of
- * other wire types. */
-MUST_CHECK bool proto_take_pair(struct proto_bytes in, enum proto_wire_type first_wire,
-                                struct proto_value *first, enum proto_wire_type second_wire,
+/* The last values of two fields, if they are there. Each comes with its number and wire type, and
+ * is zero otherwise. false: the bytes are damaged, or of other wire types. */
+MUST_CHECK bool proto_take_pair(struct proto_bytes in, struct proto_value *first,
                                 struct proto_value *second);
 
 /* The number of a google.protobuf.Value, which has one type for all. A whole one stays whole. */

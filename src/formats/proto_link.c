@@ -3,6 +3,7 @@
 #include "formats/proto_types.h"
 
 #include "base/mem.h"
+#include "base/strbuf.h"
 #include "formats/json_writer.h"
 
 #include <ctype.h>
@@ -128,17 +129,13 @@ static bool refuse_type(const struct proto *proto, const struct proto_message *m
         const char *before = count == 0 ? "; of its imports these are missing: " : ", ";
 
         if (file->top == NULL && count <= NAMED_MAX) {
-            const char *name = count++ < NAMED_MAX ? file->name : "and more";
-
-            buffer_put(&missing, before, strlen(before));
-            buffer_put(&missing, name, strlen(name));
+            strbuf_add(&missing, "%s%s", before, count++ < NAMED_MAX ? file->name : "and more");
         }
     }
-    buffer_put(&missing, "", 1);
     (void)err_set(err, ERR_SETTINGS, 0,
                   "the field '%s' of %s has the type %s, which isn't in the schema%s%s",
                   field->name, message->name, field->type_name == NULL ? "\"\"" : field->type_name,
-                  missing.at,
+                  strbuf_text(&missing),
                   count == 0 ? ""
                              : "; protoc --include_imports --descriptor_set_out=FILE writes a "
                                "schema with all its imports");
@@ -209,56 +206,31 @@ static bool is_default_known(const struct proto_field *field)
     return errno == 0 && *end == '\0';
 }
 
+/* Not for a message. */
 static void put_default(struct buffer *json, const struct proto_field *field)
 {
     const struct proto_text value = field->default_value;
     const char *text = value.at == NULL ? "0" : value.at;
 
-    switch (field->type) {
-    case PROTO_DOUBLE:
+    if (field->type == PROTO_DOUBLE) {
         json_put_double(json, strtod(text, NULL));
-        break;
-    case PROTO_FLOAT:
+    } else if (field->type == PROTO_FLOAT) {
         json_put_float(json, strtof(text, NULL));
-        break;
-    case PROTO_BOOL:
-        text = strcmp(text, "true") == 0 ? "true" : "false";
-        buffer_put(json, text, strlen(text));
-        break;
-    case PROTO_STRING:
+    } else if (field->type == PROTO_BOOL) {
+        strbuf_add(json, strcmp(text, "true") == 0 ? "true" : "false");
+    } else if (field->type == PROTO_STRING) {
         json_put_string(json, value.at, value.size);
-        break;
-    case PROTO_BYTES:
+    } else if (field->type == PROTO_BYTES) {
         json_put_base64(json, value.at, value.size);
-        break;
-    case PROTO_ENUM:
+    } else if (field->type == PROTO_ENUM && field->enumeration->null) {
+        strbuf_add(json, "null");
+    } else if (field->type == PROTO_ENUM) {
         text = value.size == 0 ? field->enumeration->values[0].name : text;
-        if (field->enumeration->null) {
-            buffer_put(json, "null", 4);
-        } else {
-            json_put_string(json, text, strlen(text));
-        }
-        break;
-    case PROTO_UINT64:
-    case PROTO_FIXED64:
+        json_put_string(json, text, strlen(text));
+    } else if (field->type == PROTO_UINT64 || field->type == PROTO_FIXED64) {
         json_put_uint(json, strtoull(text, NULL, 0));
-        break;
-    case PROTO_INT64:
-    case PROTO_INT32:
-    case PROTO_FIXED32:
-    case PROTO_UINT32:
-    case PROTO_SFIXED32:
-    case PROTO_SFIXED64:
-    case PROTO_SINT32:
-    case PROTO_SINT64:
+    } else {
         json_put_int(json, strtoll(text, NULL, 0));
-        break;
-    case PROTO_NAMED:
-    case PROTO_GROUP:
-    case PROTO_MESSAGE:
-    case PROTO_TYPES:
-    default:
-        break;
     }
 }
 

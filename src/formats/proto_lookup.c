@@ -1,6 +1,7 @@
 /* Hash tables with open addressing that never grow. */
 #include "formats/proto_lookup.h"
 
+#include "base/hash.h"
 #include "base/mem.h"
 
 #include <string.h>
@@ -43,16 +44,11 @@ void proto_names_init(struct proto_names *names, size_t count)
     names->mask = slots - 1;
 }
 
-/* The slot with this name, or the empty one where it would be. FNV-1a. */
+/* The slot with this name, or the empty one where it would be. */
 static struct proto_name_slot *slot_of(const struct proto_names *names, const char *text,
                                        size_t size)
 {
-    uint32_t hash = 2166136261;
-
-    for (size_t i = 0; i < size; i++) {
-        hash = (hash ^ (uint8_t)text[i]) * 16777619;
-    }
-    for (;; hash++) {
+    for (uint64_t hash = hash_bytes(text, size);; hash++) {
         struct proto_name_slot *slot = &names->slots[hash & names->mask];
 
         if (slot->place == 0 || (slot->size == size && memcmp(slot->text, text, size) == 0)) {

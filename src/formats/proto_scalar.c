@@ -1,4 +1,5 @@
 /* Ranges are in a table, so that a refusal can name them. */
+#include "formats/json_reader.h"
 #include "formats/proto_scalar.h"
 
 #include <math.h>
@@ -21,21 +22,15 @@ static const struct range {
     [PROTO_FIXED64] = UNSIGNED_64,
 };
 
-/* The number that a text or a raw number is. */
-static yyjson_val *number_of(yyjson_val *value, yyjson_val *memory)
-{
-    const char *text = proto_number_text(value);
-    const char *end = text == NULL ? NULL : yyjson_read_number(text, memory, 0, NULL, NULL);
-
-    return end != NULL && *end == '\0' ? memory : value;
-}
-
 static bool take_integer(const struct range *range, yyjson_val *value, uint64_t *bits_out)
 {
-    yyjson_val memory;
+    yyjson_val number;
     double real;
 
-    value = number_of(value, &memory);
+    if (!json_read_number(value, &number)) {
+        return false;
+    }
+    value = &number;
     if (yyjson_is_sint(value)) {
         *bits_out = (uint64_t)yyjson_get_sint(value);
         return yyjson_get_sint(value) >= range->least;
@@ -45,35 +40,18 @@ static bool take_integer(const struct range *range, yyjson_val *value, uint64_t 
         return *bits_out <= range->most;
     }
     real = yyjson_get_real(value); /* 5.0 and 1e3 are whole */
-    if (!yyjson_is_real(value) || trunc(real) != real || real < (double)range->least ||
-        real >= 0x1p64 || (real >= 0 && (uint64_t)real > range->most)) {
+    if (trunc(real) != real || real < (double)range->least || real >= 0x1p64 ||
+        (real >= 0 && (uint64_t)real > range->most)) {
         return false;
     }
     *bits_out = real < 0 ? (uint64_t)(int64_t)real : (uint64_t)real;
     return true;
 }
 
-static bool take_real(yyjson_val *value, double *real_out)
-{
-    static const char *const TEXTS[] = {"NaN", "Infinity", "-Infinity"};
-    const double reals[] = {(double)NAN, (double)INFINITY, -(double)INFINITY};
-    yyjson_val memory;
-
-    for (size_t i = 0; i < sizeof(TEXTS) / sizeof(TEXTS[0]); i++) {
-        if (yyjson_equals_str(value, TEXTS[i])) {
-            *real_out = reals[i];
-            return true;
-        }
-    }
-    value = number_of(value, &memory);
-    *real_out = yyjson_get_num(value);
-    return yyjson_is_num(value);
-}
-
 /* SQLite has no booleans but 0 and 1. A map's key is a text. */
 static bool take_bool(yyjson_val *value, uint64_t *bits_out)
 {
-    const char *text = proto_number_text(value);
+    const char *text = json_number_text(value);
     bool is_true = yyjson_is_true(value) ||
                    (text != NULL && (strcmp(text, "true") == 0 || strcmp(text, "1") == 0));
 
@@ -108,7 +86,7 @@ static const char *take_float(const struct proto_field *field, yyjson_val *value
     double real;
     float small;
 
-    if (!take_real(value, &real) || (is_float && isfinite(real) && !isfinite((float)real))) {
+    if (!json_read_real(value, &real) || (is_float && isfinite(real) && !isfinite((float)real))) {
         return "a number";
     }
     small = (float)real;

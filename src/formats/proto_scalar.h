@@ -6,13 +6,6 @@
 
 #include <yyjson.h>
 
-/* A number as it stands in the JSON, which the encoder reads without a loss, or a text, which may
- * have one. NULL: it is neither. */
-static inline const char *proto_number_text(yyjson_val *value)
-{
-    return yyjson_is_raw(value) ? yyjson_get_raw(value) : yyjson_get_str(value);
-}
-
 /* The value's bits in a field that is a number, a bool or an enum. Returns NULL, or what such a
  * field wants instead. */
 const char *proto_scalar(const struct proto_field *field, yyjson_val *value, uint64_t *bits_out);

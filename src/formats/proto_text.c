@@ -70,14 +70,6 @@ static bool take_type(struct proto_tokens *tokens, struct proto_field *field)
     return proto_take_name(tokens, "a field's type", &field->type_name);
 }
 
-static void apply_features(struct proto_field *field, const struct proto_features *features)
-{
-    field->presence |= features->presence;
-    field->required |= features->required;
-    field->packed = features->packed;
-    field->delimited = features->delimited;
-}
-
 /* `= NUMBER [options]`, behind the name. */
 static bool read_number(struct proto_tokens *tokens, struct proto_field *field,
                         struct proto_features *features)
@@ -147,23 +139,13 @@ static bool take_field(struct proto_tokens *tokens, struct proto_message *messag
                        struct proto_features features, unsigned depth,
                        struct proto_field *field_out)
 {
-    struct proto_field field = {0};
-    bool labelled = true;
+    struct proto_field field = {.repeated = proto_is(tokens, "repeated"),
+                                .required = proto_is(tokens, "required"),
+                                .presence = proto_is(tokens, "optional")};
     bool ok;
 
-    if (proto_is(tokens, "repeated")) {
-        field.repeated = true;
-    } else if (proto_is(tokens, "required")) {
-        field.required = true;
-    } else if (proto_is(tokens, "optional")) {
-        field.presence = true;
-    } else {
-        labelled = false;
-    }
-    if (labelled && !proto_next(tokens)) {
-        return false;
-    }
-    if (!take_type(tokens, &field)) {
+    if (((field.repeated || field.required || field.presence) && !proto_next(tokens)) ||
+        !take_type(tokens, &field)) {
         return false;
     }
     if (field.type_name != NULL && strcmp(field.type_name, "map") == 0 && proto_is(tokens, "<")) {
@@ -176,7 +158,10 @@ static bool take_field(struct proto_tokens *tokens, struct proto_message *messag
              read_number(tokens, &field, &features) && proto_expect(tokens, ";");
     }
     if (ok) {
-        apply_features(&field, &features);
+        field.presence |= features.presence;
+        field.required |= features.required;
+        field.packed = features.packed;
+        field.delimited = features.delimited;
         *field_out = field;
     }
     return ok;

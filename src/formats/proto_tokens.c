@@ -244,27 +244,18 @@ static bool skip_until(struct proto_tokens *tokens, const char *last)
 {
     size_t depth = 0;
 
-    for (;;) {
-        bool ends;
-
-        if (tokens->kind == PROTO_TOKEN_END) {
+    for (bool ends = false; !ends;) {
+        if (tokens->kind == PROTO_TOKEN_END || (depth == 0 && proto_is(tokens, "}"))) {
             return proto_unexpected(tokens, last);
         }
         depth += proto_is(tokens, "{");
-        if (proto_is(tokens, "}")) {
-            if (depth == 0) {
-                return proto_unexpected(tokens, last);
-            }
-            depth--;
-        }
+        depth -= proto_is(tokens, "}");
         ends = depth == 0 && proto_is(tokens, last);
         if (!proto_next(tokens)) {
             return false;
         }
-        if (ends) {
-            return true;
-        }
     }
+    return true;
 }
 
 bool proto_skip_statement(struct proto_tokens *tokens)

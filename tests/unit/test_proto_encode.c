@@ -86,6 +86,7 @@ static void what_does_not_fit_is_named(void **state)
         {"{\"unit_price\":\"x\"}", "unit_price", "\"x\""},
         {"{\"unit_price\":2147483648}", "unit_price", "2147483648"},
         {"{\"unit_price\":1.5}", "unit_price", "1.5"},
+        {"{\"unit_price\":\"12\\u00003\"}", "unit_price", "\"12\\u00003\""},
         {"{\"unit_price\":1e300}", "unit_price", "1e300"},
         {"{\"unit_price\":[1]}", "unit_price", "[1]"},
         {"{\"codes\":[1,null]}", "codes", "null"},
