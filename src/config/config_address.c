@@ -6,6 +6,7 @@
 #include <ctype.h>
 #include <netinet/in.h>
 #include <stdint.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -84,6 +85,18 @@ bool config_address_is_broker(const char *text, size_t size)
     }
     port = size - (size_t)(colon + 1 - text);
     return port > 0 && port <= PORT_DIGITS_MAX && strspn(colon + 1, "0123456789") >= port;
+}
+
+char *config_address_encode(const char *value)
+{
+    char *encoded = mem_array(strlen(value) + 1, strlen("%XX"));
+    char *end = encoded;
+
+    for (const unsigned char *at = (const unsigned char *)value; *at != '\0'; at++) {
+        end += snprintf(end, sizeof("%XX"),
+                        isalnum(*at) || strchr("-._~", *at) != NULL ? "%c" : "%%%02X", *at);
+    }
+    return encoded;
 }
 
 /* ---- databases ---- */

@@ -21,6 +21,9 @@ const char *config_address_database_fault(const char *address);
 const char *config_address_source_fault(const char *address);
 bool config_address_is_mysql(const char *address); /* accepts NULL */
 
+/* A value as it may stand in a URL (RFC 3986). The caller frees it. */
+char *config_address_encode(const char *value);
+
 /* The values of ssl-mode. MySQL's own client has two more. PREFERRED falls back to plain text, and
  * libmariadb has no option for VERIFY_CA. */
 enum mysql_tls { MYSQL_TLS_VERIFY_IDENTITY, MYSQL_TLS_REQUIRED, MYSQL_TLS_DISABLED };

@@ -30,7 +30,9 @@ int config_match_last_placeholder(const char *pattern)
     return last;
 }
 
-char *config_match_group(const char *match, const char *topic, int group)
+/* The text of a group, for the caller to free; group 0 is the whole name. "" = the group is no part
+ * of the match. NULL = the topic doesn't match. */
+static char *match_group(const char *match, const char *topic, int group)
 {
     /* regcomp is slow, and the mapping asks for a topic's table with each entry of its lists. */
     static thread_local struct {
@@ -124,7 +126,7 @@ char *config_match_fill(const char *match, const char *pattern, enum table_names
 
     for (const char *at = pattern; *at != '\0'; at++) {
         const int number = config_match_placeholder(at);
-        char *group = config_match_group(match, topic, number);
+        char *group = match_group(match, topic, number);
 
         if (group != NULL && number != 0) {
             char *spelled = config_mapping_name(names, group);

@@ -13,10 +13,6 @@ int config_match_placeholder(const char *text);
 /* The highest N of such a placeholder in the pattern; 0 = it has none. */
 int config_match_last_placeholder(const char *pattern);
 
-/* The text of a group, for the caller to free; group 0 is the whole name. "" = the group is no part
- * of the match. NULL = the topic doesn't match. */
-char *config_match_group(const char *match, const char *topic, int group);
-
 /* `pattern` with the topic's groups in place of {1} to {9}, for the caller to free. Their dots
  * become '_', so only the pattern's own dot separates a schema. Without a match, {topic} names the
  * table. */

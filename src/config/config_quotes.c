@@ -89,7 +89,7 @@ void config_quotes_warn(const struct config *config)
     for (size_t i = 0; i < config->kafka_count; i++) {
         const struct config_kafka *setting = &config->kafka[i];
 
-        if (config_names_is_number(config->names, setting->name)) {
+        if (config_names_find(config->names, setting->name).is_number) {
             warn_of_rest(setting);
         } else {
             quotes_warn(setting->origin, setting->written, setting->value, setting->hidden);
