@@ -4,6 +4,7 @@
 #include "kafka/login/aws_token.h"
 
 #include "base/mem.h"
+#include "config/config_address.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -148,8 +149,8 @@ static void a_question_to_aws_is_signed_as_amazons_own_library_does(void **state
 {
     struct aws_credentials credentials =
         credentials_of("MADEUPID", "a/made+up+secret", "made+up", INT64_MAX);
-    char *id = aws_encode("a b");
-    char *role = aws_encode("arn:aws:iam::123456789012:role/copy");
+    char *id = config_address_encode("a b");
+    char *role = config_address_encode("arn:aws:iam::123456789012:role/copy");
     char *query = mem_print(
         "Action=AssumeRole&ExternalId=%s&RoleArn=%s&RoleSessionName=oncesink&Version=2011-06-15",
         id, role);

@@ -9,11 +9,10 @@
 #include "job/serde/registry_schema.h"
 
 #include "base/mem.h"
-#include "base/strbuf.h"
+#include "config/config_address.h"
 #include "formats/json_writer.h"
 #include "formats/proto.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -57,16 +56,6 @@ void registry_schema_free(struct registry_schema *schema)
 yyjson_val *registry_schema_answer(const struct registry_schema *schema)
 {
     return yyjson_doc_get_root(schema->files[0].doc);
-}
-
-char *registry_schema_escape(const char *subject)
-{
-    struct buffer escaped = {0};
-
-    for (const unsigned char *at = (const unsigned char *)subject; *at != '\0'; at++) {
-        strbuf_add(&escaped, isalnum(*at) || strchr("-._~", *at) != NULL ? "%c" : "%%%02X", *at);
-    }
-    return strbuf_take(&escaped);
 }
 
 /* ---- the text in an answer ---- */
@@ -183,7 +172,7 @@ static struct bytes subject_context(const char *subject)
 static char *reference_path(const struct reference *reference, struct bytes context)
 {
     char *subject = mem_print("%.*s%s", (int)context.size, context.at, reference->subject);
-    char *escaped = registry_schema_escape(subject);
+    char *escaped = config_address_encode(subject);
     char *path =
         mem_print("subjects/%s/versions/%" PRId64 "?deleted=true", escaped, reference->version);
 
@@ -202,17 +191,13 @@ static bool reference_get(const struct gathering *gathering, const struct refere
                           struct bytes context, yyjson_doc **answer_out, struct err *err)
 {
     struct registry *registry = gathering->schema->registry;
-    char *path;
-    bool ok;
+    const struct patience *patience = gathering->patience;
+    char *path = patience != NULL ? reference_path(reference, context)
+                                  : reference_key(gathering->key, reference->name);
+    const bool ok = patience != NULL
+                        ? registry_ask(registry, path, REGISTRY_USUAL, patience, answer_out, err)
+                        : registry_recall(registry, path, answer_out, err);
 
-    if (gathering->patience != NULL) {
-        path = reference_path(reference, context);
-        ok = registry_ask(registry, path, REGISTRY_USUAL, gathering->patience, answer_out, err);
-        free(path);
-        return ok;
-    }
-    path = reference_key(gathering->key, reference->name);
-    ok = registry_recall(registry, path, answer_out, err);
     free(path);
     return ok && (*answer_out != NULL || err_set(err, ERR_CONTENT, 0, "a reference wasn't kept"));
 }

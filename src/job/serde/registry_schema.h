@@ -53,7 +53,4 @@ void registry_schema_put_content(const struct registry_schema *schema, struct bu
 /* The answer for the schema itself. Borrowed. */
 yyjson_val *registry_schema_answer(const struct registry_schema *schema);
 
-/* A subject as it may stand in a question. The caller frees it. */
-char *registry_schema_escape(const char *subject);
-
 #endif

@@ -49,22 +49,21 @@ static bool compile(struct schema *schema, const struct schema_file *files, size
     switch (schema->kind) {
     case SCHEMA_AVRO:
         schema->avro = avro_new(files, count, err);
-        if (schema->avro != NULL) {
-            avro_fields(schema->avro, &schema->type);
-            if (schema->type.kind == FIELD_ANY) {
-                schema->branch_types =
-                    mem_array(avro_branch_count(schema->avro), sizeof(*schema->branch_types));
-            }
-            schema->has_text = avro_has_text(schema->avro);
-            /* Confluent's serializers leave the length of a bare `bytes` out. A schema without
-             * `message` is a registry's. */
-            schema->has_no_length = message == NULL && avro_is_bytes(schema->avro);
+        if (schema->avro == NULL) {
+            return false;
         }
+        avro_fields(schema->avro, &schema->type);
+        if (schema->type.kind == FIELD_ANY) {
+            schema->branch_types =
+                mem_array(avro_branch_count(schema->avro), sizeof(*schema->branch_types));
+        }
+        schema->has_text = avro_has_text(schema->avro);
+        /* Confluent's serializers leave the length of a bare `bytes` out. A schema without
+         * `message` is a registry's. */
+        schema->has_no_length = message == NULL && avro_is_bytes(schema->avro);
         /* A registry's schema can't be corrected, and its producer has followed Avro's rule. */
-        if (schema->avro != NULL && message != NULL && avro_decimal_mistake(schema->avro) != NULL) {
-            return err_set(err, ERR_SETTINGS, 0, "%s", avro_decimal_mistake(schema->avro));
-        }
-        return schema->avro != NULL;
+        return message == NULL || avro_decimal_mistake(schema->avro) == NULL ||
+               err_set(err, ERR_SETTINGS, 0, "%s", avro_decimal_mistake(schema->avro));
     case SCHEMA_PROTOBUF:
         schema->proto = proto_new(files, count, err);
         if (schema->proto == NULL || message == NULL) {

@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/wait.h"
+#include "config/config_address.h"
 #include "job/serde/registry_schema.h"
 
 #include <stdio.h>
@@ -155,7 +156,6 @@ static bool rules_allow_writing(const struct registry_schema *registered, struct
 /* One search for the schema of a record. */
 struct lookup {
     struct schema_cache *schemas;
-    char name[FRAMING_NAME_SIZE];
     bool is_guid;
     char *bare; /* the question without the subject */
     char *key;  /* the usual question; a GUID needs no subject */
@@ -254,7 +254,7 @@ static const struct registry_schema *lookup_decide(struct lookup *lookup,
     }
     if (lookup->kept != NULL && err->kind == ERR_CONTENT) {
         log_notice("%s; going on with the schema %s that the ledger has kept", err->text,
-                   lookup->name);
+                   named->id);
         named->is_final = true;
         return lookup->kept;
     }
@@ -295,13 +295,13 @@ static bool lookup_run(struct lookup *lookup, struct named_schema *named, struct
                 "table would get encrypted fields as they are in Kafka. Name those in "
                 "output.table.exclude. If the table shall have them so, set: "
                 "output.table.exclude =",
-                lookup->name, named->topic, rule);
+                named->id, named->topic, rule);
         return err_about(err, named->topic);
     }
     if (rule != NULL && named->schema == NULL) {
         log_notice("schema %s of '%s' has the rule '%s', and Oncesink carries out no rules: the "
                    "job sees the fields as they are in Kafka, encrypted ones too",
-                   lookup->name, named->topic, rule);
+                   named->id, named->topic, rule);
     }
     named->schema = schema;
     return true;
@@ -313,15 +313,14 @@ static bool named_learn(struct schema_cache *schemas, struct named_schema *named
 {
     struct lookup lookup = {
         .schemas = schemas, .is_guid = named->framing.is_guid, .patience = *patience};
-    char *topic = registry_schema_escape(named->topic);
+    char *topic = config_address_encode(named->topic);
     bool ok;
 
-    framing_name(&named->framing, lookup.name);
     if (lookup.is_guid) {
-        lookup.bare = mem_print("schemas/guids/%s", lookup.name);
+        lookup.bare = mem_print("schemas/guids/%s", named->id);
         lookup.key = mem_text(lookup.bare);
     } else {
-        lookup.bare = mem_print("schemas/ids/%s", lookup.name);
+        lookup.bare = mem_print("schemas/ids/%s", named->id);
         lookup.key =
             mem_print("%s?subject=%s-%s", lookup.bare, topic, named->is_key ? "key" : "value");
     }
@@ -329,7 +328,7 @@ static bool named_learn(struct schema_cache *schemas, struct named_schema *named
     named->is_final &= ok;
     if (!ok && err->kind == ERR_CONTENT) {
         free(named->fault);
-        named->fault = mem_print("schema %s: %s", lookup.name, err->text);
+        named->fault = mem_print("schema %s: %s", named->id, err->text);
         named->schema = NULL;
         ok = true;
     }
@@ -373,15 +372,17 @@ bool schema_cache_named(struct schema_cache *schemas, const struct framing *fram
         return err_set(err, ERR_TEMPORARY, 0, "the schema registry must be asked");
     }
     if (found == NULL) {
-        struct named_schema named = {
-            .framing = *framing, .topic = mem_text(topic), .is_key = is_key};
+        struct named_schema named = {.framing = *framing,
+                                     .id = mem_zero(FRAMING_NAME_SIZE),
+                                     .topic = mem_text(topic),
+                                     .is_key = is_key};
 
+        framing_name(framing, named.id);
         if (!named_learn(schemas, &named, patience, err)) {
+            free(named.id);
             free(named.topic);
             return false;
         }
-        named.id = mem_zero(FRAMING_NAME_SIZE);
-        framing_name(framing, named.id);
         schemas->items = mem_grow(schemas->items, schemas->count + 1, sizeof(*schemas->items));
         found = &schemas->items[schemas->count++];
         *found = named;
@@ -414,7 +415,7 @@ bool schema_cache_latest(struct schema_cache *schemas, const char *subject,
                          const struct patience *patience, struct schema **schema_out,
                          uint32_t *id_out, struct err *err)
 {
-    char *escaped = registry_schema_escape(subject);
+    char *escaped = config_address_encode(subject);
     char *path = mem_print("subjects/%s/versions/latest", escaped);
     struct patience asking = *patience;
     struct registry_schema *kept = NULL;

@@ -149,38 +149,27 @@ static bool take_source(const struct search *search, const char *profile, int de
 }
 
 /* Either with a token file or with other credentials. */
-static bool assume(const struct search *search, const char *profile, const char *arn,
-                   const char *token_file, const struct aws_credentials *source,
-                   struct aws_credentials *credentials_out, struct err *err)
-{
-    char *name = aws_files_value(&search->files, profile, "role_session_name");
-    char *id = aws_files_value(&search->files, profile, "external_id");
-    const struct aws_role role = {
-        .arn = arn, .session_name = name, .external_id = id, .region = search->region};
-    bool done = token_file != NULL
-                    ? aws_services_web_identity(&role, token_file, credentials_out, err)
-                    : aws_services_role(&role, source, credentials_out, err);
-
-    free(name);
-    free(id);
-    return done;
-}
-
 static bool take_role(const struct search *search, const char *profile, const char *arn, int depth,
                       struct aws_credentials *credentials_out, struct err *err)
 {
     char *token_file = aws_files_value(&search->files, profile, "web_identity_token_file");
+    char *name = aws_files_value(&search->files, profile, "role_session_name");
+    char *id = aws_files_value(&search->files, profile, "external_id");
+    const struct aws_role role = {
+        .arn = arn, .session_name = name, .external_id = id, .region = search->region};
     struct aws_credentials source = {0};
     bool done;
 
     if (token_file != NULL) {
-        done = assume(search, profile, arn, token_file, NULL, credentials_out, err);
-        free(token_file);
-        return done;
+        done = aws_services_web_identity(&role, token_file, credentials_out, err);
+    } else {
+        done = take_source(search, profile, depth, &source, err) &&
+               aws_services_role(&role, &source, credentials_out, err);
     }
-    done = take_source(search, profile, depth, &source, err) &&
-           assume(search, profile, arn, NULL, &source, credentials_out, err);
     aws_credentials_deinit(&source);
+    free(token_file);
+    free(name);
+    free(id);
     return done;
 }
 
@@ -238,10 +227,8 @@ static bool find(const struct search *search, const char *wanted,
          (credentials_out->key_id == NULL && !take_web_identity(search, credentials_out, err)))) {
         return false;
     }
-    if (credentials_out->key_id != NULL) {
-        return true;
-    }
-    if (!take_profile(search, profile != NULL ? profile : "default", 0, credentials_out, err)) {
+    if (credentials_out->key_id == NULL &&
+        !take_profile(search, profile != NULL ? profile : "default", 0, credentials_out, err)) {
         return false;
     }
     if (credentials_out->key_id != NULL) {

@@ -3,6 +3,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "config/config_address.h"
 #include "kafka/login/aws_answer.h"
 #include "kafka/login/aws_files.h"
 #include "base/fetch.h"
@@ -160,9 +161,9 @@ bool aws_services_web_identity(const struct aws_role *role, const char *token_fi
         free(endpoint);
         return false;
     }
-    texts[0] = aws_encode(role->arn);
-    texts[1] = aws_encode(session_name(role));
-    texts[2] = aws_encode(token);
+    texts[0] = config_address_encode(role->arn);
+    texts[1] = config_address_encode(session_name(role));
+    texts[2] = config_address_encode(token);
     body = mem_print("Action=AssumeRoleWithWebIdentity&Version=" STS_VERSION
                      "&RoleArn=%s&RoleSessionName=%s&WebIdentityToken=%s",
                      texts[0], texts[1], texts[2]);
@@ -189,9 +190,9 @@ bool aws_services_role(const struct aws_role *role, const struct aws_credentials
         return false;
     }
 
-    char *arn = aws_encode(role->arn);
-    char *name = aws_encode(session_name(role));
-    char *id = role->external_id != NULL ? aws_encode(role->external_id) : NULL;
+    char *arn = config_address_encode(role->arn);
+    char *name = config_address_encode(session_name(role));
+    char *id = role->external_id != NULL ? config_address_encode(role->external_id) : NULL;
     char *query = mem_print("Action=AssumeRole%s%s&RoleArn=%s&RoleSessionName=%s"
                             "&Version=" STS_VERSION,
                             id != NULL ? "&ExternalId=" : "", id != NULL ? id : "", arn, name);

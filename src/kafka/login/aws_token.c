@@ -1,6 +1,8 @@
 #include "kafka/login/aws_token.h"
 
 #include "base/mem.h"
+#include "base/strbuf.h"
+#include "config/config_address.h"
 
 #include <assert.h>
 #include <openssl/evp.h>
@@ -22,23 +24,6 @@ void aws_credentials_deinit(struct aws_credentials *credentials)
     free(credentials->secret);
     free(credentials->session);
     *credentials = (struct aws_credentials){0};
-}
-
-char *aws_encode(const char *value)
-{
-    static const char PLAIN[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.~";
-    char *encoded = mem_array(strlen(value) + 1, 3);
-    char *end = encoded;
-
-    for (; *value != '\0'; value++) {
-        if (strchr(PLAIN, *value) != NULL) {
-            *end++ = *value;
-        } else {
-            end += snprintf(end, 4, "%%%02X", (unsigned char)*value);
-        }
-    }
-    return encoded;
 }
 
 static void write_hex(const unsigned char hash[SHA256_DIGEST_LENGTH], char hex[HEX_SIZE])
@@ -107,8 +92,8 @@ char *aws_sign(const struct aws_question *question, const struct aws_credentials
     strftime(time, sizeof(time), "%Y%m%dT%H%M%SZ", gmtime_r(&now, &utc));
     scope = mem_print("%.8s/%s/%s/aws4_request", time, question->region, question->service);
     who = mem_print("%s/%s", credentials->key_id, scope);
-    credential = aws_encode(who);
-    session = credentials->session != NULL ? aws_encode(credentials->session) : NULL;
+    credential = config_address_encode(who);
+    session = credentials->session != NULL ? config_address_encode(credentials->session) : NULL;
     /* AWS sorts the names before it compares signatures. */
     query =
         mem_print("%s&X-Amz-Algorithm=AWS4-HMAC-SHA256&X-Amz-Credential=%s&X-Amz-Date=%s"
@@ -136,14 +121,7 @@ static char *encode_base64url(const char *text)
 
     EVP_EncodeBlock((unsigned char *)encoded, (const unsigned char *)text, (int)size);
     encoded[strcspn(encoded, "=")] = '\0';
-    for (char *at = encoded; *at != '\0'; at++) {
-        if (*at == '+') {
-            *at = '-';
-        } else if (*at == '/') {
-            *at = '_';
-        }
-    }
-    return encoded;
+    return strbuf_replace(strbuf_replace(encoded, "+", "-"), "/", "_");
 }
 
 char *aws_token_new(const char *region, const struct aws_credentials *credentials, int64_t now_ms,

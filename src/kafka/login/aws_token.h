@@ -21,16 +21,13 @@ struct aws_question {
     const char *service;  /* as its signatures name it */
     const char *region;
     /* NAME=VALUE, with '&' between two, in the order of their names, of which none is above
-     * "X-Amz". aws_encode has made the values. */
+     * "X-Amz". config_address_encode has made the values. */
     const char *query;
 };
 
 /* A GET of this address asks the question, and is good for 15 minutes. The caller frees it. */
 char *aws_sign(const struct aws_question *question, const struct aws_credentials *credentials,
                int64_t now_ms);
-
-/* A value for an address (RFC 3986). The caller frees it. */
-char *aws_encode(const char *value);
 
 /* The token with which clients of an MSK cluster in that region log in (OAUTHBEARER). The caller
  * frees it. *expires_ms_out: after 15 minutes, or with the credentials if they end before. */

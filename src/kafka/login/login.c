@@ -59,7 +59,7 @@ struct member {
 
 /* `lock` guards all of them. It is never held while a token is got. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static pthread_cond_t changed;
+static pthread_cond_t changed = PTHREAD_COND_INITIALIZER;
 static struct login logins[SIDES];
 static struct member *members;
 static size_t member_count;
@@ -262,29 +262,10 @@ static void *run(void *arg)
         if (due_ms <= clock_monotonic_ms()) {
             renew_token(side);
         } else {
-            pthread_cond_timedwait(&changed, &lock, &due);
+            pthread_cond_clockwait(&changed, &lock, CLOCK_MONOTONIC, &due);
         }
     }
     return NULL;
-}
-
-/* Under the lock. The thread lasts as long as the process. */
-static int start_thread(void)
-{
-    pthread_condattr_t clock;
-    pthread_attr_t detached;
-    pthread_t thread;
-    int failed;
-
-    pthread_condattr_init(&clock);
-    pthread_condattr_setclock(&clock, CLOCK_MONOTONIC);
-    pthread_cond_init(&changed, &clock);
-    pthread_condattr_destroy(&clock);
-    pthread_attr_init(&detached);
-    pthread_attr_setdetachstate(&detached, PTHREAD_CREATE_DETACHED);
-    failed = threads_start(&thread, &detached, run, NULL);
-    pthread_attr_destroy(&detached);
-    return failed;
 }
 
 /* ---- what the main thread says ---- */
@@ -308,8 +289,13 @@ bool login_begin(const struct config *config, enum side side, login_listener *li
     }
     pthread_mutex_lock(&lock);
     if (!is_running) {
-        failed = start_thread();
+        pthread_t thread;
+
+        failed = threads_start(&thread, NULL, run, NULL);
         is_running = failed == 0;
+        if (is_running) {
+            pthread_detach(thread); /* it lasts as long as the process */
+        }
     }
     if (is_running && logins[side].settings == NULL && logins[side].fresh == NULL) {
         logins[side].listener = listener;

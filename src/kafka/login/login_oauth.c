@@ -8,8 +8,8 @@
 #include "base/command.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "config/config_address.h"
 #include "formats/json_writer.h"
-#include "kafka/login/aws_token.h"
 #include "base/fetch.h"
 
 #include <errno.h>
@@ -115,7 +115,7 @@ bool login_oauth_read(const char *text, int64_t now_ms, struct login_token *toke
 static void hide_secret(const char *text, const char *secret, char words[WORDS_SIZE])
 {
     static const char HIDDEN[] = "[hidden]";
-    char *encoded = aws_encode(secret);
+    char *encoded = config_address_encode(secret);
     size_t size = 0;
 
     while (*text != '\0' && size + sizeof(HIDDEN) < WORDS_SIZE) {
@@ -176,8 +176,8 @@ static bool read_answer(const struct fetch_answer *answer, const char *url, cons
 static bool ask_in_both_forms(struct fetch_request request, const char *id, const char *secret,
                               struct fetch_answer *answer, struct err *err)
 {
-    char *encoded_id = aws_encode(id);
-    char *encoded_secret = aws_encode(secret);
+    char *encoded_id = config_address_encode(id);
+    char *encoded_secret = config_address_encode(secret);
     char *plain = mem_print("%s:%s", id, secret);
     char *encoded = mem_print("%s:%s", encoded_id, encoded_secret);
     bool done;
@@ -212,7 +212,7 @@ static bool ask_provider(const struct login_settings *settings, struct login_tok
     const char *secret = login_setting(settings, "sasl.oauthbearer.client.secret");
     const char *scope = login_setting(settings, "sasl.oauthbearer.scope");
     const char *id = login_setting(settings, "sasl.oauthbearer.client.id");
-    char *encoded = aws_encode(scope != NULL ? scope : "");
+    char *encoded = config_address_encode(scope != NULL ? scope : "");
     char *body =
         mem_print("grant_type=client_credentials%s%s", scope != NULL ? "&scope=" : "", encoded);
     const struct fetch_request request = {

@@ -55,14 +55,8 @@ static void tls_on_step(const SSL *connection, int step, int result)
     pthread_mutex_unlock(&fresh_lock);
 }
 
-static void tls_on_new(void *context, void *fresh, CRYPTO_EX_DATA *data, int index, long number,
-                       void *arg)
+static void tls_on_new(void *context, void *, CRYPTO_EX_DATA *, int, long, void *)
 {
-    (void)fresh;
-    (void)data;
-    (void)index;
-    (void)number;
-    (void)arg;
     if (is_expected) {
         made = context;
         SSL_CTX_set_info_callback(made, tls_on_step);
@@ -70,14 +64,8 @@ static void tls_on_new(void *context, void *fresh, CRYPTO_EX_DATA *data, int ind
 }
 
 /* On the thread that ends the client. */
-static void tls_on_free(void *context, void *fresh, CRYPTO_EX_DATA *data, int index, long number,
-                        void *arg)
+static void tls_on_free(void *, void *fresh, CRYPTO_EX_DATA *, int, long, void *)
 {
-    (void)context;
-    (void)data;
-    (void)index;
-    (void)number;
-    (void)arg;
     SSL_CTX_free(fresh);
 }
 
