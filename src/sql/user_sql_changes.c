@@ -45,8 +45,7 @@ static bool same_key(const struct batch_run *run, uint32_t a, uint32_t b)
     const struct input_record *left = &run->records->items[a];
     const struct input_record *right = &run->records->items[b];
 
-    return left->key.size == right->key.size &&
-           memcmp(left->key.at, right->key.at, (size_t)left->key.size) == 0 &&
+    return bytes_are_equal(&left->key, &right->key) &&
            run->batch->ranges[left->range].input == run->batch->ranges[right->range].input;
 }
 
@@ -125,15 +124,12 @@ static int changes_close(sqlite3_vtab_cursor *base)
     return SQLITE_OK;
 }
 
-static int changes_filter(sqlite3_vtab_cursor *base, int columns, const char *name, int argc,
-                          sqlite3_value **argv)
+static int changes_filter(sqlite3_vtab_cursor *base, int columns, const char *, int,
+                          sqlite3_value **)
 {
     struct changes_cursor *cursor = (struct changes_cursor *)base;
     const struct batch_run *run = cursor->sql->run;
 
-    (void)name;
-    (void)argc;
-    (void)argv;
     free(cursor->order);
     cursor->order = change_order(run->records, run->first, run->limit, &cursor->count);
     if ((columns & 1 << IS_LAST) != 0) {
@@ -261,9 +257,8 @@ static void give_field(sqlite3_context *context, yyjson_val *object, sqlite3_val
         return;
     }
     if (yyjson_is_str(value) || yyjson_is_raw(value)) { /* a number is its digits */
-        sqlite3_result_text64(context,
-                              yyjson_is_str(value) ? yyjson_get_str(value) : yyjson_get_raw(value),
-                              yyjson_get_len(value), SQLITE_TRANSIENT, SQLITE_UTF8);
+        sqlite3_result_text64(context, json_number_text(value), yyjson_get_len(value),
+                              SQLITE_TRANSIENT, SQLITE_UTF8);
         return;
     }
     text = change_json_write(value, &size);

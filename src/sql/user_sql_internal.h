@@ -55,6 +55,15 @@ MUST_CHECK bool user_sql_compile(struct user_sql *sql, int64_t wall_ms, struct e
 /* Adds the tables `batch`, `output` and `set_aside`, and the functions. */
 MUST_CHECK bool user_sql_add_tables(struct user_sql *sql, struct err *err);
 
+struct user_table {
+    sqlite3_vtab base;
+    struct user_sql *sql;
+    size_t index; /* of a table of the database: into the rows' tables */
+};
+
+/* For xConnect: makes a copy of `table` with the columns of that CREATE TABLE. */
+int user_table_declare(struct user_table table, const char *text, sqlite3_vtab **table_out);
+
 /* What the tables of the program have in common: SQLite's callbacks for them. */
 struct user_sql *user_table_sql(sqlite3_vtab *table);
 int user_table_connect(sqlite3 *db, void *arg, int argc, const char *const *argv,
@@ -76,6 +85,13 @@ enum batch_column {
 /* Gives that column of the record, without a copy. */
 void user_table_give(sqlite3_context *context, struct user_sql *sql, struct input_record *record,
                      enum batch_column column);
+
+/* ---- user_sql_passthrough.c ---- */
+
+/* Fills the row's `same`, and `is_straight` of the records' scan. Returns the record that both are
+ * about; NULL = none. */
+const struct input_record *user_sql_passthrough_find(const struct user_sql *sql,
+                                                     struct outbox_record *record);
 
 /* ---- user_sql_changes.c ---- */
 

@@ -1,11 +1,11 @@
-/* `batch` gives bytes without a copy, so mostly their address tells. But SQLite copies them when it
+/* Finds which parts of a row for `output` are those of an input record, unchanged.
+ *
+ * `batch` gives bytes without a copy, so mostly their address tells. But SQLite copies them when it
  * sorts, and a join reads several records at a time. For plain records that only costs a copy. A
  * translated record would lose its raw bytes, so then it is looked for by its text.
  *
  * Only then, and only for columns that the statement reads: a key that the SQL has made must not
  * get another record's bytes because it has that record's text by chance. */
-#include "sql/user_sql_passthrough.h"
-
 #include "sql/user_sql_internal.h"
 
 static bool is_unchanged(const struct bytes *bytes, const struct bytes *of_input)

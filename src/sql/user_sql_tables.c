@@ -7,7 +7,6 @@
 
 #include "base/mem.h"
 #include "config/config_list.h"
-#include "sql/user_sql_passthrough.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -18,11 +17,6 @@ enum {
 };
 
 static const char BAD_TIMESTAMP[] = "is no timestamp (ms since 1970, or -1 for none)";
-
-struct user_table {
-    sqlite3_vtab base;
-    struct user_sql *sql;
-};
 
 struct batch_cursor {
     sqlite3_vtab_cursor base;
@@ -56,8 +50,26 @@ static int refuse_value(sqlite3_vtab *table, const char *what, const char *value
 
 /* ---- what all of them have ---- */
 
-int user_table_connect(sqlite3 *db, void *arg, int argc, const char *const *argv,
-                       sqlite3_vtab **table_out, char **error_out)
+int user_table_declare(struct user_table table, const char *text, sqlite3_vtab **table_out)
+{
+    struct user_sql *sql = table.sql;
+    const enum user_sql_phase phase = sql->phase;
+    int code;
+
+    sql->phase = USER_SQL_OFF; /* SQLite compiles the text, which is ours */
+    code = sqlite3_declare_vtab(sql->ledger->db, text);
+    sql->phase = phase;
+    if (code == SQLITE_OK) { /* The user's views and triggers may use it, too. */
+        code = sqlite3_vtab_config(sql->ledger->db, SQLITE_VTAB_INNOCUOUS);
+    }
+    if (code == SQLITE_OK) {
+        *table_out = memcpy(mem_zero(sizeof(table)), &table, sizeof(table));
+    }
+    return code;
+}
+
+int user_table_connect(sqlite3 *, void *sql, int, const char *const *argv, sqlite3_vtab **table_out,
+                       char **)
 {
     static const char *const TABLES[][2] = {
         {"batch", "CREATE TABLE batch (topic TEXT, partition INTEGER, offset INTEGER, "
@@ -69,30 +81,12 @@ int user_table_connect(sqlite3 *db, void *arg, int argc, const char *const *argv
         {"output", "CREATE TABLE output (topic, partition, key, value, headers, timestamp)"},
         {"set_aside", "CREATE TABLE set_aside (topic, partition, offset, reason)"},
     };
-    struct user_sql *sql = arg;
-    enum user_sql_phase phase = sql->phase;
     size_t which = 0;
-    int code;
 
-    (void)argc;
-    (void)error_out;
     while (strcmp(TABLES[which][0], argv[0]) != 0) {
         which++;
     }
-    sql->phase = USER_SQL_OFF; /* SQLite compiles the text, which is ours */
-    code = sqlite3_declare_vtab(db, TABLES[which][1]);
-    sql->phase = phase;
-    if (code == SQLITE_OK) {
-        /* The user's views may read it, too. */
-        code = sqlite3_vtab_config(db, SQLITE_VTAB_INNOCUOUS);
-    }
-    if (code == SQLITE_OK) {
-        struct user_table *table = mem_zero(sizeof(*table));
-
-        table->sql = sql;
-        *table_out = &table->base;
-    }
-    return code;
+    return user_table_declare((struct user_table){.sql = sql}, TABLES[which][1], table_out);
 }
 
 int user_table_disconnect(sqlite3_vtab *table)
@@ -199,14 +193,10 @@ static void skip_set_aside(struct batch_cursor *cursor)
     }
 }
 
-static int batch_filter(sqlite3_vtab_cursor *base, int index, const char *name, int argc,
-                        sqlite3_value **argv)
+static int batch_filter(sqlite3_vtab_cursor *base, int index, const char *, int, sqlite3_value **)
 {
     struct batch_cursor *cursor = (struct batch_cursor *)base;
 
-    (void)name;
-    (void)argc;
-    (void)argv;
     cursor->reads_bytes = index != 0;
     cursor->scan->columns |= (unsigned)index;
     cursor->at = cursor->sql->run->first;
@@ -272,18 +262,6 @@ static bool output_check_topic(sqlite3_vtab *table, const char *what, const char
     return why == NULL || refuse_value(table, what, topic, why) == SQLITE_OK;
 }
 
-static bool output_write_row(const struct batch_run *run, const struct input_record *input,
-                             struct outbox_record *record, char **made, struct err *err)
-{
-    struct raw_bytes raw = {0};
-
-    if (input != NULL) {
-        raw = records_raw(run->records, input);
-    }
-    return run->write_row(run->write_arg, run->outbox->topics[record->topic], input, &raw, record,
-                          made, err);
-}
-
 /* The index of a row's topic in the outbox. False: the row is refused. */
 static bool output_find_topic(sqlite3_vtab *table, sqlite3_value *given, uint32_t *topic_out)
 {
@@ -336,9 +314,15 @@ static int output_put(sqlite3_vtab *table, struct outbox_record *record)
         return refuse(table, "output: headers are those that batch has, or "
                              "set_header(headers, 'name', 'value')");
     }
-    if (run->write_row != NULL && !output_write_row(run, input, record, &made, &err)) {
-        free(made);
-        return refuse(table, "output: %s", err.text);
+    if (run->write_row != NULL) {
+        const struct raw_bytes raw =
+            input != NULL ? records_raw(run->records, input) : (struct raw_bytes){0};
+
+        if (!run->write_row(run->write_arg, run->outbox->topics[record->topic], input, &raw, record,
+                            &made, &err)) {
+            free(made);
+            return refuse(table, "output: %s", err.text);
+        }
     }
     outbox_add(run->outbox, record);
     mem_free_rare(made);

@@ -111,13 +111,11 @@ bool sql_begins(struct sql_piece statement, const char *word)
     return sql_is(sql_token(&statement.at), word);
 }
 
-static bool token_is_name(struct sql_piece token, const char *name)
+static struct sql_piece token_unquoted(struct sql_piece token)
 {
-    if (token.end - token.at >= 2 && strchr("'\"`[", *token.at) != NULL) {
-        token.at++;
-        token.end--;
-    }
-    return sql_is(token, name);
+    const int quote = token.end - token.at >= 2 && strchr("'\"`[", *token.at) != NULL;
+
+    return (struct sql_piece){.at = token.at + quote, .end = token.end - quote};
 }
 
 /* `at`: after the table's name. */
@@ -133,7 +131,7 @@ static bool insert_has_column(const char *at, const char *column)
         return true;
     }
     while (token.at < token.end && !sql_is(token, ")")) {
-        if (token_is_name(token, column)) {
+        if (sql_is(token_unquoted(token), column)) {
             return true;
         }
         token = sql_token(&at);
@@ -157,7 +155,7 @@ bool sql_inserts_column(const char *text, const char *table, const char *column)
             token = sql_token(&ahead);
             text = ahead;
         }
-        if (token_is_name(token, table) && insert_has_column(text, column)) {
+        if (sql_is(token_unquoted(token), table) && insert_has_column(text, column)) {
             return true;
         }
     }
@@ -236,14 +234,6 @@ char *sql_line(struct sql_piece piece)
 
 /* ---- CREATE ---- */
 
-static char *token_name(struct sql_piece token)
-{
-    bool quoted = token.at < token.end && strchr("'\"`[", *token.at) != NULL;
-    size_t cut = quoted && token.end - token.at >= 2 ? 1 : 0;
-
-    return mem_print("%.*s", (int)(token.end - token.at - 2 * (ptrdiff_t)cut), token.at + cut);
-}
-
 void sql_create_read(struct sql_piece statement, struct sql_create *create_out)
 {
     struct sql_create create = {0};
@@ -273,7 +263,8 @@ void sql_create_read(struct sql_piece statement, struct sql_create *create_out)
         token = sql_token(&after);
         at = after;
     }
-    create.name = token_name(token);
+    token = token_unquoted(token);
+    create.name = mem_print("%.*s", (int)(token.end - token.at), token.at);
     create.rest = (struct sql_piece){.at = at, .end = statement.end};
     *create_out = create;
 }
