@@ -12,12 +12,8 @@ enum {
 };
 
 /* librdkafka warns that the cluster is a mock. */
-static void ignore_log(const rd_kafka_t *client, int level, const char *facility, const char *text)
+static void ignore_log(const rd_kafka_t *, int, const char *, const char *)
 {
-    (void)client;
-    (void)level;
-    (void)facility;
-    (void)text;
 }
 
 static void on_delivered(rd_kafka_t *host, const rd_kafka_message_t *message, void *opaque)

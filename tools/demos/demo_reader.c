@@ -61,21 +61,21 @@ void demo_give_up(const char *format, ...)
 
 static rd_kafka_t *reader_new(const char *bootstrap)
 {
-    static const char *const SETTINGS[][2] = {
-        {"group.id", "demo-reader"},    {"enable.auto.commit", "false"},
-        {"auto.offset.reset", "error"}, {"isolation.level", "read_uncommitted"},
-        {"fetch.wait.max.ms", "20"},    {"check.crcs", "true"},
+    const char *const settings[][2] = {
+        {"bootstrap.servers", bootstrap},
+        {"group.id", "demo-reader"},
+        {"enable.auto.commit", "false"},
+        {"auto.offset.reset", "error"},
+        {"isolation.level", "read_uncommitted"},
+        {"fetch.wait.max.ms", "20"},
+        {"check.crcs", "true"},
     };
     rd_kafka_conf_t *conf = rd_kafka_conf_new();
     char text[512];
     rd_kafka_t *reader;
 
-    if (rd_kafka_conf_set(conf, "bootstrap.servers", bootstrap, text, sizeof(text)) !=
-        RD_KAFKA_CONF_OK) {
-        demo_give_up("%s", text);
-    }
-    for (size_t i = 0; i < sizeof(SETTINGS) / sizeof(SETTINGS[0]); i++) {
-        if (rd_kafka_conf_set(conf, SETTINGS[i][0], SETTINGS[i][1], text, sizeof(text)) !=
+    for (size_t i = 0; i < sizeof(settings) / sizeof(settings[0]); i++) {
+        if (rd_kafka_conf_set(conf, settings[i][0], settings[i][1], text, sizeof(text)) !=
             RD_KAFKA_CONF_OK) {
             demo_give_up("%s", text);
         }
@@ -212,9 +212,8 @@ static void last_header(const rd_kafka_message_t *message, char text[HEADER_BYTE
             RD_KAFKA_RESP_ERR_NO_ERROR) {
         return;
     }
-    if (strcmp(name, "oncesink") == 0 && value != NULL && size < HEADER_BYTES_MAX) {
-        memcpy(text, value, size);
-        text[size] = '\0';
+    if (strcmp(name, "oncesink") == 0) {
+        copy_text(value, size, text, HEADER_BYTES_MAX);
     }
 }
 
