@@ -114,6 +114,20 @@ static void an_excluded_field_has_no_other_way_into_the_table(void **state)
          .refused = "is in the keys");
 }
 
+static void a_key_that_is_no_object_hides_no_excluded_field(void **state)
+{
+#define HIDES(key)                                                                                 \
+    PLAY("(kafka_key, a)", SET(exclude, "c, $.u.e"), .records = {key " {'a':1}"}, .rows = "",      \
+         .refused = "is in the keys")
+    (void)state;
+    HIDES("'{\\'c\\':1}'");
+    HIDES("'{\\'u\\':{\\'e\\':1}}'");
+    HIDES("[{'c':1}]");
+#undef HIDES
+    PLAY("(kafka_key, a)", SET(exclude, "c"), .records = {"[{'d':1}] {'a':1}", "{c} {'a':2}"},
+         .query = "SELECT a FROM t", .rows = "1; 2");
+}
+
 #define LOGGED(row) "{'op':'c','after':" row ",'source':{'connector':'postgresql'}}"
 
 static void a_path_excludes_a_nested_field(void **state)
@@ -223,6 +237,21 @@ static void a_renamed_excluded_field_stops_though_its_name_is_used_again(void **
     PLAY("(a, x)", SET(exclude, "e"), MIGRATES("{'a':1,'e':1}", "{'x':2,'e':2}"),
          .rows = "NULL|2; 1|NULL");
 #undef REUSED
+}
+
+static void the_place_of_a_renamed_excluded_field_tells_its_new_name(void **state)
+{
+#define TWO(end) MIGRATES("{'a':1,'e':1" end "}", "{'b':2,'x':2" end "}")
+    (void)state;
+    PLAY("(a, b, x, n)", SET(exclude, "e"), TWO(",'n':0"), .query = "SELECT x FROM t",
+         .rows = "NULL", .refused = "and gained x");
+    PLAY("(a, b, x, n)", SET(exclude, "e, b"), TWO(",'n':0"), .query = "SELECT x FROM t",
+         .rows = "NULL", .refused = "and gained x");
+    PLAY("(a, b, n)", SET(exclude, "e, x"), TWO(",'n':0"), .query = "SELECT b FROM t",
+         .rows = "NULL; 2");
+    /* At the table's end, a may be dropped, and x new. */
+    PLAY("(a, b)", SET(exclude, "e, x"), TWO(""), .rows = "1|NULL", .refused = "and gained b");
+#undef TWO
 }
 
 static void an_excluded_field_that_may_be_renamed_stops(void **state)
@@ -385,6 +414,8 @@ int main(void)
         cmocka_unit_test(a_renamed_parent_of_an_excluded_field_stops),
         cmocka_unit_test(a_renamed_excluded_field_stops_though_its_name_is_used_again),
         cmocka_unit_test(an_excluded_field_that_may_be_renamed_stops),
+        cmocka_unit_test(the_place_of_a_renamed_excluded_field_tells_its_new_name),
+        cmocka_unit_test(a_key_that_is_no_object_hides_no_excluded_field),
         cmocka_unit_test(an_entry_without_a_field_goes_on_and_a_misspelt_one_stops),
         cmocka_unit_test(two_fields_of_one_record_cannot_share_a_column),
         cmocka_unit_test(key_fields_are_the_key_of_a_created_table),

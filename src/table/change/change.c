@@ -419,6 +419,16 @@ static void change_read_new_key(struct change *change)
 
 /* ---- a record ---- */
 
+const struct change_part *change_full_image(const struct change *change)
+{
+    const struct change_part *row = change->op == CHANGE_DELETE ? &change->before : &change->row;
+
+    if (!change->is_debezium || !yyjson_is_obj(row->json) || row->is_string) {
+        return NULL;
+    }
+    return row->type != NULL || change->op != CHANGE_DELETE ? row : NULL;
+}
+
 struct bytes change_value(struct change *change)
 {
     if (change->record->schema == 0) {

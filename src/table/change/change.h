@@ -122,6 +122,10 @@ void change_deinit(struct change *change); /* accepts zero */
 /* The record's whole value, which record->value may not be. Valid until change_deinit. */
 struct bytes change_value(struct change *change);
 
+/* The row image that has all fields of the source's table; NULL = the record has none. MongoDB's
+ * documents come as strings, and each has fields of its own. */
+const struct change_part *change_full_image(const struct change *change);
+
 static inline bool change_writes_row(const struct change *change)
 {
     return change->op == CHANGE_WRITE || change->op == CHANGE_UPDATE;

@@ -46,19 +46,6 @@ static void cutting_deinit(struct cutting *cutting)
 
 /* ---- paths ---- */
 
-static bool text_may_have_fields(const char *text);
-
-/* True: the text is a JSON string, whose content may have fields. */
-static bool text_encodes_fields(const char *text)
-{
-    yyjson_doc *doc = change_json_read((struct bytes){.at = text, .size = (int64_t)strlen(text)});
-    const char *content = yyjson_get_str(yyjson_doc_get_root(doc));
-    const bool may = content != NULL && text_may_have_fields(content);
-
-    yyjson_doc_free(doc);
-    return may;
-}
-
 static bool text_may_have_fields(const char *text)
 {
     if (isalnum((unsigned char)text[0])) {
@@ -67,7 +54,7 @@ static bool text_may_have_fields(const char *text)
     text += text_mark(text, strnlen(text, 3));
     text += strspn(text, " \t\r\n");
     if (text[0] == '"') { /* as Debezium sends a jsonb that holds encoded JSON */
-        return strchr(text, '{') != NULL && text_encodes_fields(text);
+        return strchr(text, '{') != NULL && strstr(text, "\\\"") != NULL;
     }
     return text[0] == '{' || (text[0] == '[' && strchr(text, '{') != NULL);
 }
@@ -260,7 +247,8 @@ static bool cutting_put_string(struct cutting *cutting, yyjson_val *string, enum
     yyjson_doc *doc = cutting_read(yyjson_get_str(string), yyjson_get_len(string));
     const size_t begin = cutting->out.size;
     const size_t cuts = cutting->cuts;
-    const bool is_json = doc != NULL;
+    /* The parser ends at a zero byte. */
+    const bool is_json = doc != NULL && strlen(yyjson_get_str(string)) == yyjson_get_len(string);
     yyjson_val rest = *string;
 
     if (is_json) {
@@ -375,26 +363,40 @@ static struct cutting cutting_try(struct field_map *map, yyjson_val *row)
     return cutting;
 }
 
-/* True: the key has fields, but isn't JSON. A table would get it whole, as a text. */
-static bool key_is_damaged(const struct change_part *key)
+/* Walks the key. A table gets a key that is no object whole, so there a name counts at any depth. */
+static struct cutting cutting_try_key(struct field_map *map, const struct change_part *key)
 {
+    struct cutting cutting = {.map = map, .is_withholding = true, .key.size = -1};
     yyjson_doc *doc;
 
-    if (key->json != NULL || key->is_string || key->text.size <= 0 ||
-        !text_may_have_fields(key->text.at) || strstr(key->text.at, "\":") == NULL) {
-        return false;
+    if (yyjson_is_obj(key->json)) {
+        return (struct cutting){.cuts = cutting_try(map, key->json).cuts};
+    }
+    if (key->text.size <= 0 || !text_may_have_fields(key->text.at)) {
+        return cutting;
     }
     doc = cutting_read(key->text.at, (size_t)key->text.size);
+    if (doc != NULL) {
+        strbuf_add(&cutting.path, "%s", "");
+        cutting_put(&cutting, yyjson_doc_get_root(doc), IN_ROW);
+    }
+    cutting.is_unreadable = doc == NULL && !key->is_string && strstr(key->text.at, "\":") != NULL;
     yyjson_doc_free(doc);
-    return doc == NULL;
+    cutting_deinit(&cutting);
+    return cutting;
 }
 
 bool exclusion_check(struct field_map *map, const struct change *change,
                      const struct source_table *source, struct row *row)
 {
     const bool has_paths = map->path_initials != 0;
+    struct cutting key;
 
-    if (has_paths && cutting_try(map, change->key.json).cuts > 0 && field_map_takes_key(map)) {
+    if (!map->may_exclude) {
+        return true;
+    }
+    key = cutting_try_key(map, &change->key);
+    if (key.cuts > 0 && field_map_takes_key(map)) {
         return row_refuse_table(
             row,
             "output.table.exclude leaves out a nested field that is in the "
@@ -405,7 +407,7 @@ bool exclusion_check(struct field_map *map, const struct change *change,
                       cutting_try(map, change->before.json).is_unreadable)) {
         return row_refuse(row, "value", "a path of output.table.exclude leads into invalid JSON");
     }
-    if (map->may_exclude && key_is_damaged(&change->key) && field_map_takes_key(map)) {
+    if (key.is_unreadable && field_map_takes_key(map)) {
         return row_refuse(row, "key", "invalid JSON, which may have an excluded field");
     }
     return exclusion_check_renames(map, change, source, row);

@@ -177,9 +177,10 @@ static bool row_refuse_field(struct row *row, struct field_map *map, char *doubt
 /* ---- renamed fields ---- */
 
 /* True: the event has the source's fields in their order, and no new one. Most events end here. */
-static bool event_has_known_fields(const struct change *change, const struct source_table *source)
+static bool event_has_known_fields(const struct change_part *image,
+                                   const struct source_table *source)
 {
-    yyjson_obj_iter names = yyjson_obj_iter_with(change->row.json);
+    yyjson_obj_iter names = yyjson_obj_iter_with(image->json);
     size_t at = 0;
 
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
@@ -283,42 +284,70 @@ static int migration_count_lost(const struct migration *migration, const char *r
     return count;
 }
 
+/* True: the field at `at` may be the lost one, and no entry says what becomes of it. */
+static bool migration_doubts(const struct migration *migration, size_t at, const char *rest)
+{
+    return at < migration->count && migration_gains(migration, at) &&
+           field_is_undecided(migration->map, migration->names[at], rest);
+}
+
+/* A renamed column keeps its place behind the last column that stays. It moves up only by columns
+ * that are dropped between the two. Returns the first doubtful field; migration->count = none. */
+static size_t migration_find_by_place(const struct migration *migration, size_t lost,
+                                      const char *rest)
+{
+    size_t before = 0; /* lost fields directly before this one */
+    size_t first;
+
+    while (before < lost && migration_loses(migration, lost - before - 1)) {
+        before++;
+    }
+    first = before < lost ? migration_place(migration, lost - before - 1) + 1 : 0;
+    for (size_t at = first + before + 1; at-- > first;) {
+        if (migration_doubts(migration, at, rest)) {
+            return at;
+        }
+        if (lost + 1 < migration->old->count && migration_place(migration, lost + 1) == at + 1 &&
+            at + 1 < migration->count) {
+            break; /* none is dropped, so only this one can be it */
+        }
+    }
+    return migration->count;
+}
+
 static bool migration_check_path(const struct migration *migration, const char *path,
                                  struct row *row)
 {
-    struct field_map *map = migration->map;
     const char *rest = NULL;
+    size_t at = migration->count;
 
     for (size_t i = 0; rest == NULL && i < migration->old->count; i++) {
         rest = path_behind(path, migration->old->fields[i].name);
         rest = rest != NULL && migration_loses(migration, i) ? rest : NULL;
+        at = rest != NULL ? migration_find_by_place(migration, i, rest) : at;
     }
-    if (rest == NULL || migration_count_lost(migration, rest) <= 0) {
-        return true;
-    }
-    for (size_t i = 0; i < migration->count; i++) {
-        const char *name = migration->names[i];
-
-        if (migration_gains(migration, i) && field_is_undecided(map, name, rest)) {
-            return row_refuse_field(row, map,
-                                    mem_print("the topic '%s' has lost the excluded field %s, and "
-                                              "gained %s, so the source may have renamed it",
-                                              map->scope.topic, path, name),
-                                    name, rest);
+    if (rest != NULL && at == migration->count && migration_count_lost(migration, rest) > 0) {
+        for (at = 0; at < migration->count && !migration_doubts(migration, at, rest);) {
+            at++;
         }
     }
-    return true;
+    return at == migration->count ||
+           row_refuse_field(row, migration->map,
+                            mem_print("the topic '%s' has lost the excluded field %s, and gained "
+                                      "%s, so the source may have renamed it",
+                                      migration->map->scope.topic, path, migration->names[at]),
+                            migration->names[at], rest);
 }
 
 bool exclusion_check_renames(struct field_map *map, const struct change *change,
                              const struct source_table *source, struct row *row)
 {
     struct migration migration = {.map = map, .old = source};
+    const struct change_part *image = map->paths.count > 0 ? change_full_image(change) : NULL;
     const struct change_source *origin;
     bool ok = true;
 
-    if (map->paths.count == 0 || !change->is_debezium || source->count == 0 ||
-        change->row.is_string || event_has_known_fields(change, source)) {
+    if (image == NULL || source->count == 0 || event_has_known_fields(image, source)) {
         return true;
     }
     origin = change_source(change);
@@ -327,7 +356,7 @@ bool exclusion_check_renames(struct field_map *map, const struct change *change,
         return true; /* the event is late, or of another table */
     }
     migration.appends = strcmp(source->connector, "postgresql") == 0;
-    migration_read(&migration, &change->row);
+    migration_read(&migration, image);
     for (size_t i = 0; ok && i < map->paths.count; i++) {
         ok = migration_check_path(&migration, map->paths.items[i], row);
     }

@@ -366,18 +366,6 @@ static void drift_take(struct drift *drift, struct source_table *now,
     drift->source = *now;
 }
 
-/* The row image that has all fields of the source's table; NULL = the record has none. MongoDB's
- * documents come as strings, and each has fields of its own. */
-static const struct change_part *event_row(const struct change *change)
-{
-    const struct change_part *row = change->op == CHANGE_DELETE ? &change->before : &change->row;
-
-    if (!change->is_debezium || !yyjson_is_obj(row->json) || row->is_string) {
-        return NULL;
-    }
-    return row->type != NULL || change->op != CHANGE_DELETE ? row : NULL;
-}
-
 static bool drift_is_of_other_table(const struct drift *drift, const struct change_source *origin)
 {
     const struct source_table *source = &drift->source;
@@ -494,7 +482,7 @@ void drift_note_other_topic(struct drift *drift, const char *other_topic)
 
 void drift_observe(struct drift *drift, const struct change *change, const struct table_def *def)
 {
-    const struct change_part *row = event_row(change);
+    const struct change_part *row = change_full_image(change);
     struct source_table *source = &drift->source;
     struct source_table now;
     const struct change_source *origin;

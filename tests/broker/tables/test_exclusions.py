@@ -177,9 +177,10 @@ def test_a_path_leads_into_json_however_often_it_is_encoded(new_case, database, 
         job.feed((str(number), row(number, 5) | {"buyer": whole}), ("9", row(9, "five") | {"buyer": whole}))
     quotations = ['"{name}" is missing', '"Ada"']
     job.feed(*((str(5 + index), row(5 + index, 5) | {"buyer": each}) for index, each in enumerate(quotations)))
+    job.feed(*(("8", row(8, 5) | {"buyer": each}) for each in (whole[:-1], whole + "x", "{}\0" + compact(row(0, 0)["buyer"]))))
     job.case.until_end()
     assert job.rows("SELECT buyer FROM t ORDER BY id") == buyers + [(each,) for each in quotations]
-    assert job.leaks() == set() and len(job.case.read("error")) == 4
+    assert job.leaks() == set() and len(job.case.read("error")) == 7
 
 
 def test_a_new_entry_holds_for_a_retry_that_is_staged(new_case, database):
@@ -231,6 +232,15 @@ def test_a_partition_or_a_renamed_table_waits_for_its_own_entry(new_case, tables
     job.service.settings["output.table.exclude"] = re.findall("set: output.table.exclude = (.*)", job.service.log())[-1]
     job.case.until_end()
     assert job.leaks() == set() and job.rows(f"SELECT id FROM {tables[-1]}") == [(1,)]
+
+
+def test_a_delete_that_comes_first_hides_no_renamed_column(new_case):
+    job = Job(new_case, None, "ledger", columns=None, **{
+        "output.table.exclude": "card", "output.create.tables": "true", "output.create.columns": "true"})
+    renamed = Table(cents=INT, pan=TEXT)
+    job.feed(SALES.event(1, 1, MARKER), renamed.event(1, 1, None, op="d"), renamed.event(2, 1, MARKER))
+    job.case.until_end(77)
+    assert "and gained pan" in job.service.log() and job.leaks() == set()
 
 
 def test_other_tables_keep_a_field_that_one_table_excludes(new_case):
