@@ -123,7 +123,10 @@ static void a_key_that_is_no_object_hides_no_excluded_field(void **state)
     HIDES("'{\\'c\\':1}'");
     HIDES("'{\\'u\\':{\\'e\\':1}}'");
     HIDES("[{'c':1}]");
+    HIDES("'{\\u0022c\\u0022:1}'");
 #undef HIDES
+    PLAY("(kafka_key, a)", SET(exclude, "c"), .records = {"'{\\'c\\':1' {'a':1}"}, .rows = "",
+         .refused = "invalid JSON");
     PLAY("(kafka_key, a)", SET(exclude, "c"), .records = {"[{'d':1}] {'a':1}", "{c} {'a':2}"},
          .query = "SELECT a FROM t", .rows = "1; 2");
 }

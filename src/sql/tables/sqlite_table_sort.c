@@ -45,7 +45,7 @@ static const char IS_ORDER_FREE_SQL[] =
     "AND NOT EXISTS (SELECT 1 FROM pragma_table_info(?1) WHERE dflt_value LIKE '%(%') "
     "AND NOT EXISTS (SELECT 1 FROM sqlite_schema WHERE tbl_name = ?1 COLLATE NOCASE "
     "  AND (type = 'table' OR name IN (SELECT name FROM i)) "
-    "  AND (sql LIKE '%COLLATE%' OR sql LIKE '%CONFLICT%'))";
+    "  AND (sql LIKE '%COLLATE%' OR (?2 AND sql LIKE '%CONFLICT%')))";
 
 bool sqlite_sort_begin(struct sqlite_tables *tables, const struct batch_run *run, struct err *err)
 {
@@ -61,10 +61,11 @@ bool sqlite_sort_begin(struct sqlite_tables *tables, const struct batch_run *run
     tables->sort.is_order_free = mem_array(targets->count, sizeof(bool));
     for (size_t i = 0; ok && i < targets->count; i++) {
         const struct target *target = targets->items[i];
+        const int is_keyless = target->def != NULL && target->def->key_count == 0;
 
-        ok = (run->sort_bytes == 0 && (target->def == NULL || target->def->key_count > 0)) ||
+        ok = (run->sort_bytes == 0 && !is_keyless) ||
              ledger_ask_if(tables->sql->ledger, &tables->sort.is_order_free[i], err,
-                           IS_ORDER_FREE_SQL, target->name);
+                           IS_ORDER_FREE_SQL, target->name, is_keyless);
     }
     tables->sort.size_max = run->sort_bytes > 0 ? (size_t)run->sort_bytes : UNSORTED_BYTES_MAX;
     (void)buffer_room(&tables->sort.rows, tables->sort.size_max);

@@ -46,17 +46,29 @@ static void cutting_deinit(struct cutting *cutting)
 
 /* ---- paths ---- */
 
+/* JSON may be encoded as a string again and again, as in Debezium's jsonb, and may be cut short. */
 static bool text_may_have_fields(const char *text)
 {
+    yyjson_doc *doc;
+    bool may;
+
     if (isalnum((unsigned char)text[0])) {
         return false; /* as most texts */
     }
     text += text_mark(text, strnlen(text, 3));
     text += strspn(text, " \t\r\n");
-    if (text[0] == '"') { /* as Debezium sends a jsonb that holds encoded JSON */
-        return strchr(text, '{') != NULL && strstr(text, "\\\"") != NULL;
+    if (text[0] != '"') {
+        return text[0] == '{' || (text[0] == '[' && strchr(text, '{') != NULL);
     }
-    return text[0] == '{' || (text[0] == '[' && strchr(text, '{') != NULL);
+    doc = change_json_read((struct bytes){.at = text, .size = (int64_t)strlen(text)});
+    if (doc != NULL) {
+        may = text_may_have_fields(yyjson_get_str(yyjson_doc_get_root(doc)));
+    } else {
+        text += strspn(text, "\"\\[ ");
+        may = text[0] == '{' && text[1 + strspn(text + 1, " ")] == '\\';
+    }
+    yyjson_doc_free(doc);
+    return may;
 }
 
 static bool value_may_have_fields(yyjson_val *value)
@@ -247,10 +259,11 @@ static bool cutting_put_string(struct cutting *cutting, yyjson_val *string, enum
     yyjson_doc *doc = cutting_read(yyjson_get_str(string), yyjson_get_len(string));
     const size_t begin = cutting->out.size;
     const size_t cuts = cutting->cuts;
-    /* The parser ends at a zero byte. */
-    const bool is_json = doc != NULL && strlen(yyjson_get_str(string)) == yyjson_get_len(string);
+    const bool is_json = doc != NULL;
     yyjson_val rest = *string;
 
+    /* The parser ends at a zero byte, and hasn't seen what follows it. */
+    cutting->is_unreadable |= strlen(yyjson_get_str(string)) < yyjson_get_len(string);
     if (is_json) {
         cutting_put(cutting, yyjson_doc_get_root(doc), place);
     }
@@ -266,8 +279,8 @@ static bool cutting_put_string(struct cutting *cutting, yyjson_val *string, enum
 
 static void cutting_put(struct cutting *cutting, yyjson_val *value, enum place place)
 {
-    const bool is_on_path =
-        place != IN_ROW || paths_begin(cutting->map, cutting->path.at, cutting->path.size, '.');
+    const bool is_on_path = place != IN_ROW || (cutting->is_key && cutting->path.size == 0) ||
+                            paths_begin(cutting->map, cutting->path.at, cutting->path.size, '.');
 
     cutting->is_unreadable |= ++cutting->depth > DEPTH_MAX;
     if (cutting->depth > DEPTH_MAX || !(is_on_path || cutting->is_withholding)) {
@@ -366,7 +379,7 @@ static struct cutting cutting_try(struct field_map *map, yyjson_val *row)
 /* Walks the key. A table gets a key that is no object whole, so there a name counts at any depth. */
 static struct cutting cutting_try_key(struct field_map *map, const struct change_part *key)
 {
-    struct cutting cutting = {.map = map, .is_withholding = true, .key.size = -1};
+    struct cutting cutting = {.map = map, .is_withholding = true, .is_key = true, .key.size = -1};
     yyjson_doc *doc;
 
     if (yyjson_is_obj(key->json)) {
@@ -380,7 +393,9 @@ static struct cutting cutting_try_key(struct field_map *map, const struct change
         strbuf_add(&cutting.path, "%s", "");
         cutting_put(&cutting, yyjson_doc_get_root(doc), IN_ROW);
     }
-    cutting.is_unreadable = doc == NULL && !key->is_string && strstr(key->text.at, "\":") != NULL;
+    cutting.is_unreadable |= doc == NULL || strlen(key->text.at) < (size_t)key->text.size;
+    /* A text such as {1} or "{name}" names no field. */
+    cutting.is_unreadable &= memmem(key->text.at, (size_t)key->text.size, "\":", 2) != NULL;
     yyjson_doc_free(doc);
     cutting_deinit(&cutting);
     return cutting;

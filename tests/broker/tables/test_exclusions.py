@@ -175,12 +175,15 @@ def test_a_path_leads_into_json_however_often_it_is_encoded(new_case, database, 
         whole, rest = compact(whole), compact(rest)
         buyers.append((rest,))
         job.feed((str(number), row(number, 5) | {"buyer": whole}), ("9", row(9, "five") | {"buyer": whole}))
-    quotations = ['"{name}" is missing', '"Ada"']
+    buyers.append((compact(compact({"cards": [{}]})),))
+    job.feed(("4", row(4, 5) | {"buyer": compact(compact(row(0, 0)["buyer"])).replace('\\"', "\\u0022")}),
+             ("9", {"cents": "five", "__note": compact(row(0, 0)) + "\0"}))
+    quotations = ['"{name}" is missing', '"Ada"', '"Bob" wrote {\\"hi\\"}']
     job.feed(*((str(5 + index), row(5 + index, 5) | {"buyer": each}) for index, each in enumerate(quotations)))
     job.feed(*(("8", row(8, 5) | {"buyer": each}) for each in (whole[:-1], whole + "x", "{}\0" + compact(row(0, 0)["buyer"]))))
     job.case.until_end()
     assert job.rows("SELECT buyer FROM t ORDER BY id") == buyers + [(each,) for each in quotations]
-    assert job.leaks() == set() and len(job.case.read("error")) == 7
+    assert job.leaks() == set() and len(job.case.read("error")) == 8
 
 
 def test_a_new_entry_holds_for_a_retry_that_is_staged(new_case, database):
