@@ -18,7 +18,7 @@ void group_offsets_ask(rd_kafka_t *admin, const char *group, enum group_offsets_
 
 /* Commits the items' offsets, each with `text`. The answer comes to `queue`. */
 void group_offsets_send(rd_kafka_t *admin, const char *group, const struct group_offset *items,
-                        size_t count, const char *text, rd_kafka_queue_t *queue);
+                        size_t count, const struct mark_text *mark, rd_kafka_queue_t *queue);
 
 /* Fills `err` for Kafka's error `code`. Returns false. */
 bool group_offsets_refuse(const char *doing, const char *group, rd_kafka_resp_err_t code,

@@ -178,7 +178,6 @@ static bool mark_judge(struct group_offsets *writer, struct err *err)
 static void begin_question(struct group_offsets *writer, enum writer_state state)
 {
     size_t part = group_offsets_part(writer->count, writer->at);
-    char text[MARK_TEXT_SIZE];
 
     new_question(writer);
     writer->state = state;
@@ -188,9 +187,8 @@ static void begin_question(struct group_offsets *writer, enum writer_state state
                           &writer->old[writer->at], part, writer->queue);
         return;
     }
-    mark_text_format(&writer->mark, text);
-    group_offsets_send(writer->admin, writer->group, &writer->items[writer->at], part, text,
-                       writer->queue);
+    group_offsets_send(writer->admin, writer->group, &writer->items[writer->at], part,
+                       &writer->mark, writer->queue);
 }
 
 /* The group takes the other topics' offsets all the same. Brokers that have just started may not

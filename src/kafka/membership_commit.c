@@ -2,12 +2,10 @@
  * anew). */
 #include "kafka/membership_internal.h"
 
-#include "base/mem.h"
 #include "base/wait.h"
 #include "kafka/client.h"
 
 #include <assert.h>
-#include <string.h>
 
 /* These errors mean a rebalance, or a lost membership. */
 static bool is_of_group(rd_kafka_resp_err_t code)
@@ -29,23 +27,6 @@ static bool is_refusal(rd_kafka_resp_err_t code)
            code == RD_KAFKA_RESP_ERR_INVALID_COMMIT_OFFSET_SIZE ||
            code == RD_KAFKA_RESP_ERR_UNKNOWN_TOPIC_OR_PART ||
            code == RD_KAFKA_RESP_ERR_COORDINATOR_LOAD_IN_PROGRESS;
-}
-
-static rd_kafka_topic_partition_list_t *list_of(const struct group_offset *items, size_t count)
-{
-    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new((int)count);
-
-    for (size_t i = 0; i < count; i++) {
-        rd_kafka_topic_partition_t *to =
-            rd_kafka_topic_partition_list_add(list, items[i].topic, items[i].partition);
-        char text[MARK_TEXT_SIZE];
-
-        mark_text_format(&items[i].text, text);
-        to->offset = items[i].offset;
-        to->metadata = mem_text(text); /* freed with the list */
-        to->metadata_size = strlen(text);
-    }
-    return list;
 }
 
 /* Waits for the answer. After an unclean one librdkafka would send the commit again, perhaps with a
@@ -78,7 +59,7 @@ static enum membership_answer commit_once(struct membership *membership,
                                           const struct group_offset *items, size_t count,
                                           const struct patience *patience, struct err *err)
 {
-    rd_kafka_topic_partition_list_t *list = list_of(items, count);
+    rd_kafka_topic_partition_list_t *list = group_offsets_list(items, count, NULL);
     rd_kafka_queue_t *queue = rd_kafka_queue_new(membership->client);
     rd_kafka_resp_err_t code = RD_KAFKA_RESP_ERR_NO_ERROR;
     bool answered;

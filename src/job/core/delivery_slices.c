@@ -11,6 +11,7 @@
 #include "job/core/copying.h"
 #include "job/core/delivery_producer.h"
 #include "job/core/keeper.h"
+#include "job/core/topics_marks.h"
 #include "job/core/topics_outputs.h"
 #include "job/guards/topic_pause.h"
 
@@ -200,6 +201,7 @@ static bool commit(struct delivery *delivery, bool last, struct err *err)
         return false;
     }
     offsets = offsets_of(delivery, &count);
+    topics_marks_sign(delivery->topics, offsets, count);
     memcpy(text.uuid, runtime->identity->uuid, UUID_SIZE);
     memcpy(text.incarnation, runtime->incarnation, INCARNATION_SIZE);
     ok = transaction_commit(delivery->transaction, offsets, count, &text, &patience, err);

@@ -4,7 +4,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/wait.h"
-#include "job/core/topics.h"
+#include "job/core/topics_marks.h"
 
 #include <stdlib.h>
 
@@ -18,7 +18,7 @@ enum {
 
 void group_mark_write(struct group_mark *mark)
 {
-    const struct topics *topics = mark->topics;
+    struct topics *topics = mark->topics;
     struct group_offset *offsets;
     size_t count = 0;
     bool is_synced;
@@ -39,6 +39,7 @@ void group_mark_write(struct group_mark *mark)
                                                  .partition = input->partition,
                                                  .offset = topics_settled_until(topics, input)};
     }
+    topics_marks_sign(topics, offsets, count);
     group_offsets_begin(mark->writer, mark->runtime->identity->settled, offsets, count);
     mark->written_ms = clock_now_ms(&mark->runtime->clock);
     mark->owed = false;

@@ -12,7 +12,7 @@
 
 struct group_mark {
     struct runtime *runtime;
-    const struct topics *topics;
+    struct topics *topics;
     struct group_offsets *writer;
     int64_t written_ms; /* job clock: when the last mark was begun or committed; 0 = none by this
                            process in this mode */

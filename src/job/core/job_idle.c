@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "job/core/keeper.h"
 #include "job/core/plan_ends.h"
+#include "job/core/topics_inputs.h"
 #include "job/core/late_writes.h"
 #include "ledger/ledger_cache.h"
 #include "job/database/database.h"
@@ -70,6 +71,7 @@ static bool rest(struct job *job, struct err *err)
         const struct ledger_input *input = &topics->inputs.items[i];
 
         places[count++] = (struct source_start){.topic = input->topic,
+                                                .topic_id = topics_inputs_id(topics, input),
                                                 .partition = input->partition,
                                                 .offset = input->next_offset,
                                                 .leader_epoch = input->leader_epoch};

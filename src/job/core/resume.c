@@ -14,7 +14,7 @@
 #include "base/mem.h"
 #include "job/core/keeper_ledger.h"
 #include "job/core/ownership.h"
-#include "job/core/topics.h"
+#include "job/core/topics_marks.h"
 #include "job/guards/lost.h"
 #include "protocol/takeover.h"
 
@@ -224,6 +224,7 @@ static bool resume_write(struct resume *resume, struct err *err)
                                       ? place->offset
                                       : place->from;
     }
+    topics_marks_sign(resume->recovery->topics, resume->items, resume->count);
     if (!transaction_begin(delivery->transaction, err) ||
         !transaction_commit(delivery->transaction, resume->items, resume->count, &text, &patience,
                             err)) {
@@ -233,16 +234,18 @@ static bool resume_write(struct resume *resume, struct err *err)
     return true;
 }
 
-/* True: every partition has our mark of the last settled batch. */
+/* True: every partition has our mark of the last settled batch, with today's topics. */
 static bool are_marks_fresh(const struct resume *resume)
 {
     bool are_fresh = true;
 
+    topics_marks_sign(resume->recovery->topics, resume->items, resume->count);
     for (size_t i = 0; are_fresh && i < resume->count; i++) {
         const struct mark_text *text = &resume->places[i].text;
 
         are_fresh = resume->answers[i] == TAKEOVER_KNOWN && text->slices > 0 &&
                     text->batch == resume->recovery->runtime->identity->settled &&
+                    mark_topics_are_equal(&text->topics, &resume->items[i].text.topics) &&
                     /* others must know whom to end (G2, ending the last owner's transaction) */
                     text->hold == MARK_ALONE;
     }

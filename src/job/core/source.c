@@ -16,6 +16,7 @@
 #include <assert.h>
 #include <errno.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/eventfd.h>
@@ -68,7 +69,7 @@ bool source_new(const struct config *config, enum client_purpose purpose, uint32
 
 void source_expect(struct source *source, const char *topic)
 {
-    source_consumer_expect(source->consumers[0], topic);
+    (void)source_consumer_expect(source->consumers[0], topic);
 }
 
 void source_free(struct source *source)
@@ -171,10 +172,25 @@ static void unassign_all(struct source *source)
     }
 }
 
-static void begin_reading(struct source *source, const char *topic, struct source_reading *reading)
+/* What was fetched for another id is dropped. */
+static struct source_partition *partition_of(struct source *source, const char *topic,
+                                             const char *topic_id, int32_t number)
+{
+    struct source_partition *partition = source_partition(source, topic, number);
+
+    if (strcmp(partition->topic_id, topic_id) != 0) {
+        source_unassign(partition);
+        snprintf(partition->topic_id, sizeof(partition->topic_id), "%s", topic_id);
+    }
+    return partition;
+}
+
+static void begin_reading(struct source *source, const struct definition_input *input,
+                          struct source_reading *reading)
 {
     const struct range *range = &reading->range;
-    struct source_partition *partition = source_partition(source, topic, range->partition);
+    struct source_partition *partition =
+        partition_of(source, input->topic, input->topic_id, range->partition);
 
     reading->partition = partition;
     reading->next = range->from;
@@ -220,7 +236,7 @@ bool source_begin(struct source *source, const struct definition *definition,
     source->is_paused = false;
     source->longest = source->batch_offsets = 0;
     for (size_t i = 0; i < count; i++) {
-        begin_reading(source, definition->inputs[readings[i].range.input].topic, &readings[i]);
+        begin_reading(source, &definition->inputs[readings[i].range.input], &readings[i]);
     }
     leave_others(source);
     source_budget_begin(source);
@@ -257,7 +273,7 @@ bool source_wait_at_ends(struct source *source, const struct source_start *place
     for (size_t i = 0; i < count; i++) {
         const struct source_start *place = &places[i];
         struct source_partition *partition =
-            source_partition(source, place->topic, place->partition);
+            partition_of(source, place->topic, place->topic_id, place->partition);
 
         if (!partition->assigned) {
             source_assign(partition, place->offset, place->leader_epoch);

@@ -35,7 +35,8 @@ enum source_trouble {
     /* The caller decides what these mean (retention, truncation), and calls source_skip or
      * source_accept_loss, or gives up. */
     SOURCE_OUT_OF_RANGE, /* the next offset is below the log's start or above its end */
-    SOURCE_TRUNCATED, /* the leader's log isn't the one that was read before (unclean election) */
+    SOURCE_TRUNCATED,   /* the leader's log isn't the one that was read before (unclean election) */
+    SOURCE_OTHER_TOPIC, /* a broker has answered for another topic id than the definition's */
     /* job/guards/slow_fetch.h deals with these. */
     SOURCE_DIVERGED, /* librdkafka says that the log is another one */
     SOURCE_UNSURE,   /* it may be another one */
@@ -56,7 +57,7 @@ struct source_taken {
 
 /* The first record that a partition still has to give. */
 struct source_start {
-    const char *topic; /* borrowed */
+    const char *topic, *topic_id; /* borrowed */
     int32_t partition;
     int64_t offset;
     int32_t leader_epoch; /* of the record before it; −1 = unknown */
@@ -79,6 +80,9 @@ void source_expect(struct source *source, const char *topic);
 
 /* Begins a batch: of each reading `range` is set, and the rest zero. They are borrowed until the
  * last source_take; `definition`, which has the ranges' topics, only for this call.
+ *
+ * Where the definition has a topic's id, no record comes from another topic of that name (I4, this
+ * topic's offset).
  *
  * A partition that stands at its range's `from` already goes on with the records that it kept. Any
  * other is assigned at `from`, with its leader epoch. Partitions that aren't in this batch may stay

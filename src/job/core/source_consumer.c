@@ -80,14 +80,14 @@ void source_consumer_free(struct source_consumer *consumer, bool waits)
     }
 }
 
-void source_consumer_expect(struct source_consumer *consumer, const char *topic)
+rd_kafka_topic_t *source_consumer_expect(struct source_consumer *consumer, const char *topic)
 {
     rd_kafka_topic_t *handle = rd_kafka_topic_new(consumer->client, topic, NULL);
 
     for (size_t i = 0; i < consumer->topic_count; i++) {
         if (consumer->topics[i] == handle) { /* a topic has one handle, which counts its users */
             rd_kafka_topic_destroy(handle);
-            return;
+            return consumer->topics[i];
         }
     }
     if (handle != NULL) {
@@ -95,6 +95,7 @@ void source_consumer_expect(struct source_consumer *consumer, const char *topic)
             mem_grow(consumer->topics, consumer->topic_count + 1, sizeof(consumer->topics[0]));
         consumer->topics[consumer->topic_count++] = handle;
     }
+    return handle;
 }
 
 bool source_poll(struct source *source, struct err *err)
@@ -240,7 +241,11 @@ static bool apply(struct source_consumer *consumer, struct err *err)
     if (fine && consumer->to_assign->cnt > 0) {
         for (int i = 0; i < consumer->to_assign->cnt; i++) {
             struct source_partition *partition = consumer->to_assign->elems[i].opaque;
+            rd_kafka_topic_t *topic = source_consumer_expect(consumer, partition->topic);
 
+            if (topic != NULL) {
+                rd_kafka_topic_expect_id(topic, partition->topic_id);
+            }
             source_partition_open_queue(partition);
             partition->to_apply = false;
         }

@@ -75,8 +75,9 @@ MUST_CHECK bool source_consumer_add(struct source *source, struct err *err);
  * Else it closes by itself (client_reaper.h), as a broker that hangs may hold it up. */
 void source_consumer_free(struct source_consumer *consumer, bool waits);
 
-/* A topic will be read through this consumer: see source_expect. */
-void source_consumer_expect(struct source_consumer *consumer, const char *topic);
+/* A topic will be read through this consumer: see source_expect. Returns its handle, which the
+ * consumer keeps; NULL = the name is invalid. */
+rd_kafka_topic_t *source_consumer_expect(struct source_consumer *consumer, const char *topic);
 
 /* The partition, which is made if it isn't known yet. */
 struct source_partition *source_partition(struct source *source, const char *topic,

@@ -256,6 +256,11 @@ static bool take_event(struct source_partition *partition, const rd_kafka_messag
         note_trouble(partition, text);
         return true;
     }
+    if (event->err == RD_KAFKA_RESP_ERR__INCONSISTENT) {
+        partition->trouble = SOURCE_OTHER_TOPIC;
+        set_text(partition, mem_text("another topic has its name"));
+        return true;
+    }
     if (client_errors_is_missing(event->err)) {
         partition->missing_since_ms =
             partition->missing_since_ms > 0 ? partition->missing_since_ms : clock_monotonic_ms();

@@ -18,6 +18,7 @@ struct source_consumer {
 
 struct source_partition {
     char *topic;
+    char topic_id[TOPIC_ID_SIZE]; /* that the next assignment reads; "" = any */
     int32_t partition;
     struct source_consumer *consumer; /* that reads it */
     rd_kafka_queue_t *queue;

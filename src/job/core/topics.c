@@ -12,6 +12,7 @@
 #include "base/strlist.h"
 #include "base/wait.h"
 #include "job/core/topics_inputs.h"
+#include "job/core/topics_marks.h"
 #include "job/core/topics_outputs.h"
 #include "job/guards/acls.h"
 #include "job/guards/clusters.h"
@@ -90,7 +91,8 @@ static void topics_list(struct topics *topics)
 
 bool topics_open(struct topics *topics, struct err *err)
 {
-    if (!lost_check_decided(topics, err) || !topics_inputs_load(topics, err)) {
+    if (!lost_check_decided(topics, err) || !topics_inputs_load(topics, err) ||
+        !topics_marks_load(topics, err)) {
         return false;
     }
     topics_list(topics);
@@ -256,7 +258,8 @@ bool topics_judge(struct topics *topics, struct err *err)
 
 bool topics_take_up(struct topics *topics, struct err *err)
 {
-    return topics_inputs_take_up(topics, err) && topics_inputs_learn_ids(topics, err) &&
+    return topics_marks_check_outputs(topics, err) && topics_inputs_take_up(topics, err) &&
+           topics_inputs_learn_ids(topics, err) &&
            topics_outputs_arrange(topics, &topics->definition, err);
 }
 
@@ -492,6 +495,7 @@ void topics_close(struct topics *topics)
         free(topics->named[i]);
     }
     free(topics->named);
+    free(topics->marked);
     strlist_deinit(&topics->left_out);
     topic_pause_close(topics);
     ledger_inputs_deinit(&topics->inputs);

@@ -56,8 +56,10 @@ struct topics {
     size_t paused_count;
     char **named; /* a SQL pipeline's outputs: the topics that its rows have named so far */
     size_t named_count;
-    struct ledger_inputs inputs;        /* per input partition: where the next batch begins */
-    struct outputs outputs;             /* per output partition: where the next record can stand */
+    struct ledger_inputs inputs; /* per input partition: where the next batch begins */
+    struct outputs outputs;      /* per output partition: where the next record can stand */
+    uint64_t *marked;            /* the outputs that marks name, sorted: topics_marks.h */
+    size_t marked_count;
     struct group_assignment assignment; /* which inputs this process has */
 };
 

@@ -247,6 +247,24 @@ bool topics_inputs_take_up(struct topics *topics, struct err *err)
     return ok;
 }
 
+/* The answer may have come after a new ledger had noted the topic. */
+const char *topics_inputs_id(const struct topics *topics, const struct ledger_input *input)
+{
+    const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_INPUTS, input->topic);
+
+    return input->topic_id[0] == '\0' && info != NULL ? info->topic_id : input->topic_id;
+}
+
+bool topics_inputs_refuse_other(const char *topic, const char *id, const char *old_id,
+                                const char *holder, struct err *err)
+{
+    return err_set(err, ERR_DECISION, 0,
+                   "input '%s' is another topic than the one that was read (id %s, was %s): it was "
+                   "deleted and created again, and the %s's offsets mean nothing in it. To read it "
+                   "from its beginning: %s",
+                   topic, id, old_id, holder, advice_command("forget --input %s", topic).text);
+}
+
 bool topics_inputs_is_other(const struct topics *topics, const struct ledger_input *input)
 {
     const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_INPUTS, input->topic);
@@ -271,13 +289,9 @@ static bool inputs_check_ids_of(const struct topics *topics, const struct defini
         if (!clusters_check_again(topics, SIDE_INPUTS, err)) {
             return false;
         }
-        err_set(err, ERR_DECISION, 0,
-                "input '%s' is another topic than the one that was read (id %s, was %s): it was "
-                "deleted and created again, and the ledger's offsets mean nothing in it. To read "
-                "it from its beginning: %s",
-                input->topic,
-                topic_sides_find(&topics->metadata, SIDE_INPUTS, input->topic)->topic_id,
-                input->topic_id, advice_command("forget --input %s", input->topic).text);
+        topics_inputs_refuse_other(
+            input->topic, topic_sides_find(&topics->metadata, SIDE_INPUTS, input->topic)->topic_id,
+            input->topic_id, "ledger", err);
         return err_about(err, input->topic);
     }
     return true;

@@ -55,6 +55,14 @@ void topics_inputs_ask_ids_after_idle(struct topics *topics, int64_t since_ms);
 /* Asks for the topic ids, and waits for them. False: no answer has come in time. */
 bool topics_inputs_await_ids(struct topics *topics, int timeout_ms);
 
+/* The id of the topic that the ledger's offset belongs to; "" = unknown. It has TOPIC_ID_SIZE. */
+const char *topics_inputs_id(const struct topics *topics, const struct ledger_input *input);
+
+/* ERR_DECISION with the way out: the offsets that `holder` has are of the topic `old_id`. Returns
+ * false. */
+bool topics_inputs_refuse_other(const char *topic, const char *id, const char *old_id,
+                                const char *holder, struct err *err);
+
 /* Both ids are known, and the ledger's offset is of another topic than the one that has the name
  * now (I4, this topic's offset). */
 bool topics_inputs_is_other(const struct topics *topics, const struct ledger_input *input);

@@ -17,7 +17,6 @@
 
 #include <assert.h>
 #include <stdlib.h>
-#include <string.h>
 
 enum {
     INIT_STEP_MS = 100,    /* time-out of one call */
@@ -194,32 +193,10 @@ bool transaction_begin(struct transaction *transaction, struct err *err)
     return true;
 }
 
-static rd_kafka_topic_partition_list_t *offsets_of(const struct group_offset *items, size_t count,
-                                                   const struct mark_text *mark)
-{
-    rd_kafka_topic_partition_list_t *list = rd_kafka_topic_partition_list_new((int)count);
-    struct mark_text own = *mark;
-    char text[MARK_TEXT_SIZE];
-
-    own.delivery = DELIVERY_TRANSACTIONAL;
-
-    for (size_t i = 0; i < count; i++) {
-        own.records = items[i].text.records;
-        mark_text_format(&own, text);
-        rd_kafka_topic_partition_t *to =
-            rd_kafka_topic_partition_list_add(list, items[i].topic, items[i].partition);
-
-        to->offset = items[i].offset;
-        to->metadata = mem_text(text); /* freed with the list */
-        to->metadata_size = strlen(text);
-    }
-    return list;
-}
-
 static bool send_part(struct transaction *transaction, const struct group_offset *items,
                       size_t count, const struct mark_text *mark, struct err *err)
 {
-    rd_kafka_topic_partition_list_t *list = offsets_of(items, count, mark);
+    rd_kafka_topic_partition_list_t *list = group_offsets_list(items, count, mark);
     rd_kafka_error_t *error;
 
     watchdog_arm("sending offsets to the transaction", OFFSETS_MS + HANG_MS);
@@ -238,13 +215,15 @@ static bool send_part(struct transaction *transaction, const struct group_offset
 static bool send_offsets(struct transaction *transaction, const struct group_offset *items,
                          size_t count, const struct mark_text *mark, struct err *err)
 {
+    struct mark_text own = *mark;
     bool ok = true;
     size_t from = 0;
 
+    own.delivery = DELIVERY_TRANSACTIONAL;
     while (ok && from < count) {
         size_t part = group_offsets_part(count, from);
 
-        ok = send_part(transaction, &items[from], part, mark, err);
+        ok = send_part(transaction, &items[from], part, &own, err);
         from += part;
     }
     return ok;

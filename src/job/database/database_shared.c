@@ -15,7 +15,6 @@
  * partitions again, and reads their offsets. */
 #include "job/database/database_internal.h"
 
-#include "base/advice.h"
 #include "base/clamp.h"
 #include "base/clock.h"
 #include "base/failpoint.h"
@@ -64,22 +63,12 @@ void database_list_held(const struct database *database, struct shared_offsets *
 static bool check_topic_id(const struct database *database, const struct shared_offset *row,
                            struct err *err)
 {
-    const struct job *job = database->job;
-    const char *id = topics_inputs_find(&job->topics, row->topic, row->partition)->topic_id;
-    const struct topic_info *info =
-        topic_sides_find(&job->topics.metadata, SIDE_INPUTS, row->topic);
-
-    if (id[0] == '\0' && info != NULL) {
-        id = info->topic_id; /* the answer came after a new ledger had noted the topic */
-    }
+    const struct topics *topics = &database->job->topics;
+    const char *id =
+        topics_inputs_id(topics, topics_inputs_find(topics, row->topic, row->partition));
 
     return !shared_offset_is_of_other_topic(row, id) ||
-           err_set(err, ERR_DECISION, 0,
-                   "input '%s' is another topic than the one that was read (id %s, was %s): it was "
-                   "deleted and created again, and the database's offsets mean nothing in it. To "
-                   "read it from its beginning: %s",
-                   row->topic, id, row->topic_id,
-                   advice_command("forget --input %s", row->topic).text);
+           topics_inputs_refuse_other(row->topic, id, row->topic_id, "database", err);
 }
 
 /* ---- M2, acquire ---- */

@@ -9,11 +9,6 @@
 
 #include "job/core/reader.h"
 
-/* A warning, with the output's name. */
-#define LOST_EMPTY_OUTPUT                                                                          \
-    "output '%s' has no record of this job, though the job has passed offsets of its input. If "   \
-    "the topic was deleted and created again, its records are lost"
-
 /* The range can't be read on. Asks where its log begins and ends, and reads on where on.data.loss
  * allows it. ERR_DECISION: it doesn't. */
 MUST_CHECK bool lost_judge_input(struct reader *reader, struct source_reading *reading,

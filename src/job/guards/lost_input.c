@@ -29,6 +29,25 @@ static bool lost_note_input(struct reader *reader, const struct source_partition
                          input->topic, (int)input->partition, from, until - 1);
 }
 
+/* If the brokers still tell the plan's id, it was the reader's metadata that were stale. */
+static bool lost_judge_other_topic(struct reader *reader, struct source_reading *reading,
+                                   struct err *err)
+{
+    const struct source_partition *input = reading->partition;
+    const struct topic_info *info;
+
+    (void)topics_inputs_await_ids(reader->topics, TOPIC_ANSWER_MS);
+    info = topic_sides_find(&reader->topics->metadata, SIDE_INPUTS, input->topic);
+    if (!topics_inputs_check_ids(reader->topics, err)) {
+        return false;
+    }
+    if (info != NULL && info->topic_id[0] != '\0' && strcmp(info->topic_id, input->topic_id) != 0) {
+        topics_inputs_refuse_other(input->topic, info->topic_id, input->topic_id, "batch", err);
+        return err_about(err, input->topic);
+    }
+    return source_skip(reader->source, reading, reading->next, err);
+}
+
 bool lost_judge_input(struct reader *reader, struct source_reading *reading,
                       enum source_trouble trouble, struct err *err)
 {
@@ -46,6 +65,9 @@ bool lost_judge_input(struct reader *reader, struct source_reading *reading,
     };
     enum input_verdict verdict;
 
+    if (trouble == SOURCE_OTHER_TOPIC) {
+        return lost_judge_other_topic(reader, reading, err);
+    }
     if (!runtime_list_offsets(reader->runtime, SIDE_INPUTS, OFFSET_LOG_START, &first, 1, err) ||
         !runtime_list_offsets(reader->runtime, SIDE_INPUTS, OFFSET_LOG_END, &last, 1, err)) {
         return false;

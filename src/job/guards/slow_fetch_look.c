@@ -110,6 +110,7 @@ static bool look_at_trouble(struct source *source, struct source_partition *part
         break;
     case SOURCE_OUT_OF_RANGE:
     case SOURCE_TRUNCATED:
+    case SOURCE_OTHER_TOPIC:
         break;
     }
     taken->trouble = partition->trouble;

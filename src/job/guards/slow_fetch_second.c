@@ -32,7 +32,6 @@ static void move(struct source_partition *partition, struct source_consumer *to)
     source_unassign(partition);
     source_partition_give(partition, to);
     if (was_assigned) {
-        source_consumer_expect(to, partition->topic);
         source_assign(partition, partition->next, partition->epoch);
         partition->missing_since_ms = missing_since_ms; /* another consumer doesn't bring it back */
     }

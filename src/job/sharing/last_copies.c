@@ -185,11 +185,6 @@ bool last_copies_have_other_before(const struct copied_input *input, int64_t nex
     return false;
 }
 
-bool last_copies_have_other(const struct copied_input *input)
-{
-    return input->count > 0 && last_copies_have_other_before(input, input->copies[0].offset + 1);
-}
-
 bool last_copies_refuse(const struct copied_input *input, struct err *err)
 {
     return err_set(

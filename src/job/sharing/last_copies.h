@@ -51,10 +51,7 @@ MUST_CHECK bool last_copies_prove(struct last_copies *copies, const struct confi
                                   rd_kafka_t *admin, const struct patience *patience,
                                   struct err *err);
 
-/* After the proof: some copy was found to be of another record, even if a lower one wasn't. */
-bool last_copies_have_other(const struct copied_input *input);
-
-/* After the proof: such a copy is of the offset just before `next`. */
+/* After the proof: the copy of the offset just before `next` is of another record. */
 bool last_copies_have_other_before(const struct copied_input *input, int64_t next);
 
 /* ERR_DECISION in words, for COPIES_OTHER. Returns false. */

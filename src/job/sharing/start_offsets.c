@@ -16,7 +16,6 @@
 #include "base/strlist.h"
 #include "job/core/ownership.h"
 #include "job/core/topics_inputs.h"
-#include "job/guards/lost.h"
 #include "job/sharing/copied_tails.h"
 #include "job/sharing/shared_group.h"
 #include "job/sharing/takeover_lone.h"
@@ -185,13 +184,6 @@ static bool unmarked_check_copy(const struct unmarked *unmarked, size_t index, s
     bool is_in_ledger =
         input->next_offset != input->first_offset && input->next_offset >= copy->next;
 
-    if (copy->proof == COPIES_EXPIRED && !is_in_ledger) {
-        log_warning("group '%s' has no offset for '%s'[%" PRId32
-                    "], and retention has deleted the last "
-                    "record that was copied. If '%s' was recreated, its first %" PRId64
-                    " records are lost, too",
-                    config->group_id, input->topic, input->partition, input->topic, copy->next);
-    }
     if (copy->proof == COPIES_OTHER) {
         /* The unread part of another output may have copies of the new topic. */
         return unmarked->copied.is_cut && !has_one_output ? unmarked_refuse(unmarked, input, err)
@@ -295,48 +287,6 @@ bool start_offsets_find(struct recovery *recovery, struct group_offset *items, c
     }
     ok = unmarked_ask(&unmarked, err) && unmarked_begin(&unmarked, err);
     copied_tails_deinit(&unmarked.copied);
-    return ok;
-}
-
-/* ---- R8, an output that lost records ---- */
-
-/* The job has read records of the partition, and didn't only begin at this offset. */
-static bool mark_shows_reading(const struct config *config, const struct group_offset *item)
-{
-    return item->ours && item->offset > 0 &&
-           (item->text.batch > 0 ||
-            (config->start == CONFIG_START_EARLIEST && config->start_group == NULL));
-}
-
-bool start_offsets_warn_of_outputs(struct recovery *recovery, const struct group_offset *items,
-                                   size_t count, struct err *err)
-{
-    const struct config *config = recovery->runtime->config;
-    const struct pipeline *pipeline = recovery->pipeline;
-    struct strlist outputs = {0};
-    bool ok = true;
-
-    if (recovery->runtime->identity->settled > 0 ||
-        (pipeline != NULL && (!pipeline_sends(pipeline) || user_sql_names_topics(pipeline->sql)))) {
-        return true;
-    }
-    for (size_t i = 0; i < count; i++) {
-        if (mark_shows_reading(config, &items[i])) {
-            strlist_add_once(&outputs, config_topic_name(config->output_topic, items[i].topic));
-        }
-    }
-    for (size_t i = 0; ok && i < outputs.count; i++) {
-        const struct strlist one = {.items = &outputs.items[i], .count = 1};
-        bool is_used = true;
-
-        ok = topics_ask_use(recovery->runtime, SIDE_OUTPUTS, &one, &is_used, err);
-        if (ok && !is_used) {
-            log_warning(LOST_EMPTY_OUTPUT ". To send them again, set the group's offsets back: "
-                                          "oncesink-sharing(7), 'Sending records again'",
-                        outputs.items[i]);
-        }
-    }
-    strlist_deinit(&outputs);
     return ok;
 }
 

@@ -14,10 +14,4 @@ MUST_CHECK bool start_offsets_find(struct recovery *recovery, struct group_offse
  * inputs, also of other members'. ERR_DECISION as above. */
 MUST_CHECK bool start_offsets_begin_all(struct recovery *recovery, struct err *err);
 
-/* A new ledger can't tell that an output was created again. So this warns of an output that has
- * never had a record, though the marks in `items` show that its input was read. */
-MUST_CHECK bool start_offsets_warn_of_outputs(struct recovery *recovery,
-                                              const struct group_offset *items, size_t count,
-                                              struct err *err);
-
 #endif

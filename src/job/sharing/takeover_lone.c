@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "job/core/topics_inputs.h"
+#include "job/core/topics_marks.h"
 #include "ledger/ledger_edit.h"
 
 #include <inttypes.h>
@@ -78,6 +79,9 @@ static bool mark_free(struct recovery *recovery, struct transaction *transaction
             freed[freed_count] = is_first ? firsts[i] : items[i];
             freed[freed_count++].text.records = 0;
         }
+    }
+    if (is_first) {
+        topics_marks_sign(recovery->topics, freed, freed_count);
     }
     ok = freed_count == 0 ||
          (transaction_begin(transaction, err) &&
@@ -230,7 +234,8 @@ static bool following_store(void *arg, struct err *err)
             topics_inputs_find(following->recovery->topics, item->topic, item->partition);
 
         if (input != NULL && input->next_offset != item->offset &&
-            is_own_member(following->recovery, item)) {
+            is_own_member(following->recovery, item) &&
+            mark_judge_input(&item->text.topics, input->topic_id) != MARK_TOPIC_OTHER) {
             ok = takeover_lone_follow_input(following->recovery->runtime, input, item->offset,
                                             TAKEOVER_LONE_NOT_NOTED, err);
         }

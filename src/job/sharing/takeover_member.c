@@ -18,6 +18,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "job/core/topics_inputs.h"
+#include "job/core/topics_marks.h"
 #include "kafka/start_group.h"
 #include "job/database/database.h"
 #include "job/sharing/takeover_lone.h"
@@ -141,22 +142,31 @@ static bool end_owners(struct takeover_run *run, struct err *err)
 
 /* ---- where to begin (G3, reading after that) ---- */
 
+static enum mark_topic takeover_judge_input(const struct takeover_run *run, size_t item)
+{
+    return mark_judge_input(&run->items[item].text.topics,
+                            topics_inputs_id(run->recovery->topics, input_of(run, item)));
+}
+
 /* Kafka deletes a topic's offsets with the topic. They aren't forgotten then, and there is nothing
  * to take over. If the topic was created again, the next look at the topics refuses it. */
 static bool takeover_drop_deleted(struct takeover_run *run, struct err *err)
 {
     struct topics *topics = run->recovery->topics;
     struct patience patience = loop_patience(&run->recovery->runtime->loop, -1);
-    bool lacks_offset = false;
+    bool is_in_doubt = false;
     size_t kept = 0;
 
     for (size_t i = 0; i < run->count; i++) {
-        lacks_offset |= run->items[i].offset < 0;
+        const bool has_id = run->items[i].text.topics.input_id[0] != '\0';
+
+        is_in_doubt |=
+            run->items[i].offset < 0 || (has_id && takeover_judge_input(run, i) != MARK_TOPIC_SAME);
     }
-    if (lacks_offset && !topic_sides_refresh(&topics->metadata, &patience, err)) {
+    if (is_in_doubt && !topic_sides_refresh(&topics->metadata, &patience, err)) {
         return false;
     }
-    if (lacks_offset) {
+    if (is_in_doubt) {
         (void)topics_inputs_await_ids(topics, TOPIC_ANSWER_MS); /* the log tells of no answer */
     }
     for (size_t i = 0; i < run->count; i++) {
@@ -169,6 +179,30 @@ static bool takeover_drop_deleted(struct takeover_run *run, struct err *err)
     }
     run->count = kept;
     return true;
+}
+
+/* I4, this topic's offset; R8, an output that lost records. The group takes an offset by its topic's
+ * name, also after that topic was created again. A database has offsets of its own. */
+static bool takeover_check_topics(struct takeover_run *run, struct err *err)
+{
+    struct topics *topics = run->recovery->topics;
+
+    for (size_t i = 0; i < run->count; i++) {
+        struct group_offset *item = &run->items[i];
+
+        topics_marks_take(topics, &item->text.topics);
+        if (takeover_judge_input(run, i) != MARK_TOPIC_OTHER) {
+            continue;
+        }
+        if (run->recovery->database == NULL) {
+            return topics_inputs_refuse_other(item->topic,
+                                              topics_inputs_id(topics, input_of(run, i)),
+                                              item->text.topics.input_id, "group", err);
+        }
+        *item =
+            (struct group_offset){.topic = item->topic, .partition = item->partition, .offset = -1};
+    }
+    return topics_marks_check_outputs(topics, err);
 }
 
 /* I6, another group's offsets. This comes before the stable offsets are read: a killed member may
@@ -191,8 +225,7 @@ static bool find_start_offsets(struct takeover_run *run, struct err *err)
     struct err why;
     bool ok = recovery->database != NULL
                   ? database_acquire(recovery->database, run->items, run->count, err)
-                  : start_offsets_warn_of_outputs(recovery, run->items, run->count, err) &&
-                        start_offsets_find(recovery, run->items, run->inputs, run->count, err);
+                  : start_offsets_find(recovery, run->items, run->inputs, run->count, err);
 
     if (ok && runtime->config->start_group != NULL &&
         start_group_is_ahead(runtime->admin[SIDE_INPUTS], runtime->config, run->items, run->count,
@@ -226,6 +259,7 @@ static struct group_offset *marks_sign(const struct recovery *recovery,
         text->hold = hold;
         signed_items[i].ours = true;
     }
+    topics_marks_sign(recovery->topics, signed_items, count);
     return signed_items;
 }
 
@@ -402,7 +436,8 @@ static bool takeover_perform(struct takeover_run *run, bool *ours_out, struct er
         return true;
     }
     if (!end_owners(run, err) || !takeover_begin_job(run, err) ||
-        !takeover_read_marks(run, OFFSETS_STABLE, err) || !takeover_drop_deleted(run, err)) {
+        !takeover_read_marks(run, OFFSETS_STABLE, err) || !takeover_drop_deleted(run, err) ||
+        !takeover_check_topics(run, err)) {
         return false;
     }
     if (run->count == 0) {
@@ -464,13 +499,10 @@ bool takeover_member_release(struct recovery *recovery,
 {
     struct group_offset *items = mem_array(count, sizeof(*items));
     enum membership_answer answer = MEMBERSHIP_WRITTEN;
-    /* The group knows a topic only by its name, and would give our offset to a recreated one (I4,
-     * this topic's offset). */
-    bool knows_ids = count > 0 && topics_inputs_await_ids(recovery->topics, RELEASE_MS);
     size_t ours = 0;
     bool ok;
 
-    for (size_t i = 0; knows_ids && i < count; i++) {
+    for (size_t i = 0; i < count; i++) {
         const struct ledger_input *input =
             topics_inputs_find(recovery->topics, partitions[i].topic, partitions[i].partition);
 

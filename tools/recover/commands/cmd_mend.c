@@ -118,6 +118,7 @@ static bool run_step(struct mending *it, const struct mend_step *step, bool yes,
     answer_reset(&survey->answer);
     survey->line.yes = yes;
     ok = step->run(survey, err);
+    survey->answer.must_decide |= survey->answer.lost.records > 0 || survey->answer.lost.is_unknown;
     survey->line.yes = it->yes;
     if (ok && !survey->answer.nothing) {
         char *sum = answer_sum(&survey->answer);
@@ -254,7 +255,7 @@ static bool mend_topics(struct mending *it, struct err *err)
     struct strlist others = {0};
     bool ok = true;
 
-    if (!survey_ask_topics(survey, err)) {
+    if (!(survey->config->group_share ? survey_ask_marked : survey_ask_topics)(survey, err)) {
         add_finding(it, "to decide", err->text, NULL); /* such as another cluster */
         return err->kind == ERR_DECISION;
     }

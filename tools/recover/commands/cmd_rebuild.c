@@ -101,7 +101,8 @@ static bool follow_mark(struct reconstruct *it, size_t index, struct err *err)
     if (text->delivery != DELIVERY_TRANSACTIONAL) {
         return refuse_marks("the group's mark isn't that of a transaction", input, err);
     }
-    if (input->group > partition->log[OFFSET_LOG_END]) {
+    if (input->group > partition->log[OFFSET_LOG_END] &&
+        survey_judge_input(partition) != MARK_TOPIC_OTHER) {
         return refuse_marks("the input was recreated or truncated: it ends before the group's mark",
                             input, err);
     }
@@ -147,10 +148,10 @@ static bool conclude_by_marks(struct reconstruct *it, struct err *err)
     if (ok && it->scan.evidence.batch > it->mark.batch) {
         ok = refuse_marks("the outputs have a later batch than the mark", &it->inputs[0], err);
     }
-    if (!ok || (survey->line.yes && !fence_lost_process(it, err))) {
+    if (!ok || (survey->line.yes && !fence_lost_process(it, err)) ||
+        !reconstruct_prove_inputs(it, err)) {
         return false;
     }
-    reconstruct_tell_unproved(it, "input", advice_command("restart-from-beginning").text);
     it->result = (struct evidence_result){.batch = it->mark.batch, .settled = it->mark.batch};
     it->unsure_until = it->mark.batch; /* the lost ledger may have retried any dead letter */
     it->verdict = "lost";

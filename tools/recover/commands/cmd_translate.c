@@ -318,8 +318,8 @@ static bool commit_offsets(const struct translating *it, struct err *err)
         items[i] = (struct group_offset){
             .topic = pair->copy->topic, .partition = pair->copy->partition, .offset = pair->to};
     }
-    ok = group_offsets_commit(survey->admin[SIDE_OUTPUTS], survey->line.group, items, it->count, "",
-                              &survey->patience, err);
+    ok = group_offsets_commit(survey->admin[SIDE_OUTPUTS], survey->line.group, items, it->count,
+                              NULL, &survey->patience, err);
     free(items);
     return ok;
 }

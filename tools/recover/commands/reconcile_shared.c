@@ -233,14 +233,6 @@ static bool prove_copies(struct last_search *it, struct err *err)
                 "compaction. If the topic was deleted and created again, use forget instead.",
                 input->topic, input->partition);
         }
-        if (copy->proof == COPIES_EXPIRED && input->mark.offset < 0 && input->input == NULL) {
-            answer_add(&it->survey->answer,
-                       "Retention has deleted the last record that was copied of %s[%" PRId32
-                       "]. If "
-                       "%s was recreated, its first %" PRId64 " records are lost, too.",
-                       input->topic, input->partition, input->topic, copy->next);
-            it->survey->answer.lost.is_unknown = true;
-        }
         input->to = copy->next;
         if (input->to < 0 && input->input != NULL && !input->is_other) {
             input->to = input->input->next_offset;

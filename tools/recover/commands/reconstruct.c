@@ -2,13 +2,10 @@
 
 #include "base/advice.h"
 #include "base/mem.h"
-#include "base/strbuf.h"
 #include "job/core/ownership.h"
-#include "job/guards/lost.h"
 #include "job/stage/pipeline.h"
 #include "ledger/ledger_edit.h"
 #include "protocol/verdicts.h"
-#include "recover/survey/losses.h"
 #include "recover/survey/outdated.h"
 
 #include <errno.h>
@@ -158,11 +155,11 @@ static bool ask_all(struct reconstruct *it, struct err *err)
     }
     memcpy(it->uuid, it->is_lost ? found->ledger : ledger_identity(survey->ledger)->uuid,
            UUID_SIZE);
-    if (!survey_ask_topics(survey, err) || !survey_define(survey, &it->definition, err)) {
-        return false;
-    }
-    survey_keep(survey, SIDE_INPUTS, survey_is_read, NULL);
-    if (!survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err) || !take_marks(it, err)) {
+    it->lacks_headers = survey->config->provenance != PROVENANCE_HEADERS;
+    if (!survey_ask_marked(survey, err) || !survey_define(survey, &it->definition, err) ||
+        !take_marks(it, err) ||
+        (!it->is_lost && !it->lacks_headers &&
+         !ledger_ran_without_headers(survey->ledger, &it->lacks_headers, err))) {
         return false;
     }
     fill_inputs(it);
@@ -315,6 +312,15 @@ int64_t reconstruct_last_batch(const struct reconstruct *it)
     return last;
 }
 
+int64_t reconstruct_last_settled(const struct reconstruct *it, size_t output)
+{
+    const struct evidence_output *found = &it->scan.evidence.outputs[output];
+    bool in_doubt =
+        it->result.settled < it->result.batch && it->scan.evidence.batch == it->result.batch;
+
+    return in_doubt || found->last < found->last_earlier ? found->last_earlier : found->last;
+}
+
 /* ---- warning ---- */
 
 /* Retention may have passed the offsets at which the job goes on. */
@@ -343,63 +349,6 @@ static bool tell_expired_inputs(const struct reconstruct *it, struct err *err)
     return ok;
 }
 
-/* No ledger knows a record of the topic, and its whole log has none of the job's. */
-static bool has_no_copies(const struct reconstruct *it, const char *topic)
-{
-    const struct survey_side *outputs = &it->survey->partitions[SIDE_OUTPUTS];
-    const bool has_headers = it->survey->config->provenance == PROVENANCE_HEADERS;
-    const enum offset_kind end = it->scan.committed ? OFFSET_LAST_STABLE : OFFSET_LOG_END;
-    bool has_none = true;
-
-    for (size_t i = 0; has_none && i < outputs->count; i++) {
-        const struct survey_partition *output = &outputs->items[i];
-
-        has_none = strcmp(output->topic, topic) != 0 ||
-                   (it->scan.evidence.outputs[i].first < 0 && !losses_had_records(output) &&
-                    output->log[has_headers ? OFFSET_LOG_START : end] == 0);
-    }
-    return has_none;
-}
-
-/* Without the ledger's row, nothing proves that an output was created again. */
-static void tell_empty_output(const struct reconstruct *it, size_t output)
-{
-    struct survey *survey = it->survey;
-    const struct definition *definition = &it->definition;
-    struct buffer targets = {0};
-
-    for (size_t i = 0; i < survey->partitions[SIDE_INPUTS].count; i++) {
-        const struct evidence_input *input = &it->inputs[i];
-        int at = definition_find_input(definition, input->topic);
-        int64_t from = input->ledger > 0 ? input->ledger : 0;
-
-        if (at >= 0 && (survey->stages_batches || definition->inputs[at].output == output) &&
-            input->next > from) {
-            strbuf_add(&targets, " --to '%s[%d]=%" PRId64 "'", input->topic, (int)input->partition,
-                       from);
-            answer_count_add(&survey->answer.lost, input->next - from);
-        }
-    }
-    if (targets.size > 0 && survey->stages_batches) {
-        reconstruct_warn(it, LOST_EMPTY_OUTPUT ".\n", definition->outputs[output].topic);
-    } else if (targets.size > 0) {
-        reconstruct_warn(it, LOST_EMPTY_OUTPUT ". To send them again, run this afterwards: %s%s\n",
-                         definition->outputs[output].topic, advice_command("rewind").text,
-                         targets.at);
-    }
-    buffer_deinit(&targets);
-}
-
-static void tell_empty_outputs(const struct reconstruct *it)
-{
-    for (size_t o = 0; o < it->definition.output_count; o++) {
-        if ((it->is_lost || !it->survey->stages_batches) && !it->follows_database &&
-            has_no_copies(it, it->definition.outputs[o].topic)) {
-            tell_empty_output(it, o);
-        }
-    }
-}
-
 bool reconstruct_run(struct reconstruct *it,
                      bool (*conclude)(struct reconstruct *it, struct err *err),
                      bool (*act)(struct reconstruct *it, struct err *err), struct err *err)
@@ -407,10 +356,9 @@ bool reconstruct_run(struct reconstruct *it,
     bool ok = ask_all(it, err);
 
     if (ok) {
-        ok = read_outputs(it, err) && conclude(it, err) && tell_expired_inputs(it, err) &&
-             reconstruct_tell_recreated(it, err);
+        ok = read_outputs(it, err) && conclude(it, err) && tell_expired_inputs(it, err);
         if (ok) {
-            tell_empty_outputs(it);
+            reconstruct_tell_outputs(it);
             ok = !it->survey->line.yes || it->is_right || act(it, err);
         }
         if (!it->survey->line.is_step && (ok || err->kind == ERR_DECISION)) {

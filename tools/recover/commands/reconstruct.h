@@ -13,6 +13,7 @@ struct reconstruct {
     bool replaces_file;           /* as in run_rebuild */
     struct definition definition; /* by today's settings */
     struct evidence_scan scan;
+    bool lacks_headers;            /* some of the job's records may */
     struct evidence_input *inputs; /* beside the survey's inputs: those that the job reads */
     struct mark_text mark; /* the one with the highest batch; its batch −1 = there is none */
     char uuid[UUID_SIZE];  /* the ledger's, also if only a mark tells; "" = unknown */
@@ -54,17 +55,24 @@ MUST_CHECK bool reconstruct_conclude(struct reconstruct *it, int64_t settled, st
 /* The highest batch that anything tells of. */
 int64_t reconstruct_last_batch(const struct reconstruct *it);
 
-/* ---- reconstruct_inputs.c ---- */
+/* The offset of the last record of a settled batch that was found in that output; −1 = none. */
+int64_t reconstruct_last_settled(const struct reconstruct *it, size_t output);
+
+/* ---- reconstruct_topics.c ---- */
 
 /* Judges the concluded offsets (I4, this topic's offset). An input's `is_other` then says that its
- * offset is one of a deleted topic. Warns of those, and of offsets that nothing proves. */
+ * offset is one of a deleted topic. A person must decide about offsets that nothing proves. */
 MUST_CHECK bool reconstruct_prove_inputs(struct reconstruct *it, struct err *err);
 
 /* Warns that the ledger's offset of this input is one of a deleted topic. */
 void reconstruct_tell_deleted(const struct reconstruct *it, size_t index);
 
-/* Warns that the marks of `what` may be those of a deleted topic. `command` mends that. */
-void reconstruct_tell_unproved(const struct reconstruct *it, const char *what, const char *command);
+/* True: the output was created again, and nobody has decided about its loss. Its rows stay as they
+ * are, so the job meets that loss. */
+bool reconstruct_leaves_loss(const struct reconstruct *it, const struct survey_partition *output);
+
+/* Counts each other loss that an output may have. A person must decide about those. */
+void reconstruct_tell_outputs(struct reconstruct *it);
 
 /* ---- reconstruct_print.c ---- */
 
@@ -72,9 +80,6 @@ void reconstruct_tell_unproved(const struct reconstruct *it, const char *what, c
 void reconstruct_print(const struct reconstruct *it, const struct err *refusal);
 
 /* ---- reconstruct_apply.c ---- */
-
-/* Warns of outputs that were created again, and whose loss the job won't meet. */
-MUST_CHECK bool reconstruct_tell_recreated(const struct reconstruct *it, struct err *err);
 
 /* Stores the result in the survey's ledger, in one transaction, with the words as an event. With a
  * SQL pipeline its offsets stay, as its tables belong to them; a batch in doubt stays, too, under a

@@ -31,8 +31,7 @@ static bool put_inputs(const struct reconstruct *it, struct err *err)
 
         input.next_offset = it->inputs[i].next;
         if (inputs->items[i].is_other) {
-            /* No topic has this id, so the job refuses the input as if the ledger had been kept. */
-            snprintf(input.topic_id, sizeof(input.topic_id), "unknown");
+            snprintf(input.topic_id, sizeof(input.topic_id), SURVEY_DELETED_ID);
         }
         is_known = input.next_offset == it->inputs[i].ledger && inputs->items[i].input != NULL &&
                    strcmp(input.topic_id, inputs->items[i].input->topic_id) == 0;
@@ -47,21 +46,11 @@ static bool put_inputs(const struct reconstruct *it, struct err *err)
     return ok;
 }
 
-/* The offset of the last record of a settled batch that was found there; −1 = none. */
-static int64_t last_settled(const struct reconstruct *it, size_t output)
-{
-    const struct evidence_output *found = &it->scan.evidence.outputs[output];
-    bool in_doubt =
-        it->result.settled < it->result.batch && it->scan.evidence.batch == it->result.batch;
-
-    return in_doubt || found->last < found->last_earlier ? found->last_earlier : found->last;
-}
-
 /* The output's place: at or below the first record of a batch in doubt. */
 static int64_t place_of(const struct reconstruct *it, size_t output)
 {
     const struct survey_partition *partition = &it->survey->partitions[SIDE_OUTPUTS].items[output];
-    int64_t last = last_settled(it, output);
+    int64_t last = reconstruct_last_settled(it, output);
     int64_t from = evidence_scan_from(&it->scan, partition);
 
     if (last >= 0) {
@@ -70,88 +59,16 @@ static int64_t place_of(const struct reconstruct *it, size_t output)
     return from > partition->log[OFFSET_LOG_START] ? from : partition->log[OFFSET_LOG_START];
 }
 
-/* Of a topic that was created again, after the ledger was saved (R8, an output that lost records).
- * A settled batch in the new topic shows that a person has decided about the loss. */
-enum output_loss { LOSS_DECIDED, LOSS_UNDECIDED, LOSS_UNKNOWN };
-
-static enum output_loss output_loss_judge(const struct reconstruct *it,
-                                          const struct survey_partition *partition,
-                                          bool lacks_headers)
-{
-    const struct survey_side *outputs = &it->survey->partitions[SIDE_OUTPUTS];
-    enum offset_kind end = it->scan.committed ? OFFSET_LAST_STABLE : OFFSET_LOG_END;
-    enum output_loss loss = LOSS_UNDECIDED;
-
-    if (!partition->is_other || partition->is_error) {
-        return LOSS_DECIDED;
-    }
-    for (size_t i = 0; i < outputs->count; i++) {
-        const struct survey_partition *output = &outputs->items[i];
-
-        if (output->info != partition->info) {
-            continue;
-        }
-        if (last_settled(it, i) >= 0) {
-            return LOSS_DECIDED;
-        }
-        /* Deleted records may have been such a batch, and so may records without headers. */
-        if (output->log[OFFSET_LOG_START] > 0 || (lacks_headers && output->log[end] > 0)) {
-            loss = LOSS_UNKNOWN;
-        }
-    }
-    return loss;
-}
-
-static bool outputs_lack_headers(const struct reconstruct *it, bool *lack_out, struct err *err)
-{
-    *lack_out = it->survey->config->provenance != PROVENANCE_HEADERS;
-    return *lack_out || ledger_ran_without_headers(it->survey->ledger, lack_out, err);
-}
-
-bool reconstruct_tell_recreated(const struct reconstruct *it, struct err *err)
-{
-    const struct survey_side *outputs = &it->survey->partitions[SIDE_OUTPUTS];
-    const struct topic_info *warned = NULL;
-    bool lacks_headers;
-
-    if (it->is_lost || it->result.batch == 0) {
-        return true;
-    }
-    if (!outputs_lack_headers(it, &lacks_headers, err)) {
-        return false;
-    }
-    for (size_t i = 0; i < outputs->count; i++) {
-        const struct survey_partition *partition = &outputs->items[i];
-
-        if (warned != partition->info &&
-            output_loss_judge(it, partition, lacks_headers) == LOSS_UNKNOWN) {
-            warned = partition->info;
-            it->survey->answer.lost.is_unknown = true;
-            reconstruct_warn(
-                it,
-                "output '%s' was created again after this ledger was saved. The job goes on "
-                "without the old topic's records, unless they were sent again.%s\n",
-                partition->topic,
-                it->survey->stages_batches
-                    ? ""
-                    : " rewind --to sends them, and duplicates what the new topic has.");
-        }
-    }
-    return true;
-}
-
-/* The rows of an undecided loss stay as they are, so the job meets it. */
 static bool put_outputs(const struct reconstruct *it, struct err *err)
 {
     const struct survey_side *outputs = &it->survey->partitions[SIDE_OUTPUTS];
-    bool lacks_headers;
-    bool ok = outputs_lack_headers(it, &lacks_headers, err);
+    bool ok = true;
 
     for (size_t i = 0; ok && i < outputs->count; i++) {
         const struct survey_partition *partition = &outputs->items[i];
         const struct ledger_output output = survey_output(partition, place_of(it, i));
 
-        ok = output_loss_judge(it, partition, lacks_headers) == LOSS_UNDECIDED ||
+        ok = (partition->is_other && reconstruct_leaves_loss(it, partition)) ||
              ledger_output_move(it->survey->ledger, &output, err);
     }
     return ok;

@@ -102,6 +102,7 @@ void survey_forget(struct survey *survey)
     free(survey->read_tables);
     range_reader_free(survey->reader);
     survey_forget_topics(survey);
+    strlist_deinit(&survey->marked);
     survey_close_ledger(survey);
     answer_reset(&survey->answer);
 }

@@ -30,6 +30,9 @@
 #include "recover/answer.h"
 #include "recover/command_line.h"
 
+/* For an offset of a deleted topic. No topic has this id, so the job refuses the input. */
+#define SURVEY_DELETED_ID "unknown"
+
 /* A partition of an input, an output or an error topic. */
 struct survey_partition {
     const char *topic; /* borrowed from the survey */
@@ -38,9 +41,12 @@ struct survey_partition {
     const struct ledger_input *input;   /* the ledger's row of an input, */
     const struct ledger_output *output; /* … or of an output; NULL = it has none */
     bool is_there;
-    bool is_other; /* another topic has this name than the one that the ledger knows */
-    bool is_named; /* by the settings */
-    bool is_error; /* it is an error topic's */
+    /* Another topic has this name than the one that the ledger knows. Or, after survey_ask_marks,
+     * than the one that the offset of a shared job without a database belongs to. */
+    bool is_other;
+    bool begins_anew; /* `to` is an offset of today's topic all the same */
+    bool is_named;    /* by the settings */
+    bool is_error;    /* it is an error topic's */
 
     int64_t log[OFFSET_AT_TIME + 1]; /* survey_ask_log */
     struct group_offset mark;        /* survey_ask_marks */
@@ -77,6 +83,7 @@ struct survey {
     struct topic_sides metadata;
     struct strlist names[SIDES]; /* of the topics that brokers are asked about */
     struct strlist errors;       /* those of them that are error topics */
+    struct strlist marked;       /* outputs that only the marks know: survey_ask_marked */
 
     struct ledger_view view;           /* its path is the file to open */
     struct ledger_topic *ledger_topic; /* that we have taken over; NULL = none */
@@ -292,11 +299,21 @@ MUST_CHECK bool survey_ask_members(const struct survey *survey, enum side side, 
 MUST_CHECK bool survey_ask_marks(struct survey *survey, enum group_offsets_reading reading,
                                  struct err *err);
 
+/* survey_ask_topics, and survey_ask_marks for the inputs that the job reads, which it keeps. The
+ * outputs also have those that only the marks know, since SQL has named them. */
+MUST_CHECK bool survey_ask_marked(struct survey *survey, struct err *err);
+
+/* What the marks say about today's topic of an input; and about an output's, where one mark of a
+ * deleted topic counts most. */
+enum mark_topic survey_judge_input(const struct survey_partition *input);
+enum mark_topic survey_judge_output(const struct survey *survey, const struct topic_info *output);
+
 /* The mark of the ledger's last settled batch. */
 struct mark_text survey_mark(const struct survey *survey);
 
 /* Commits `to` of each input that is there and has one to the job's group, with this mark. Unlike
- * the service, it doesn't look at the old marks, which may be wrong. */
+ * the service, it doesn't judge the old marks, which may be wrong. A shared job's new marks name
+ * the outputs that the old ones did. */
 MUST_CHECK bool survey_write_marks(struct survey *survey, const struct mark_text *mark,
                                    struct err *err);
 

@@ -12,6 +12,7 @@
 #include "ledger/ledger_pages.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -253,6 +254,7 @@ bool survey_ask_marks(struct survey *survey, enum group_offsets_reading reading,
 {
     struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
     struct group_offset *marks = mem_array(partitions->count, sizeof(*marks));
+    const bool has_offsets = survey->config->group_share && survey->config->database == NULL;
     size_t count = 0;
     bool ok;
 
@@ -268,12 +270,70 @@ bool survey_ask_marks(struct survey *survey, enum group_offsets_reading reading,
     ok = group_offsets_read(survey->admin[SIDE_INPUTS], survey->config->group_id, reading, marks,
                             count, &survey->patience, err);
     for (size_t i = partitions->count; ok && i-- > 0;) {
-        if (partitions->items[i].is_there) {
-            partitions->items[i].mark = marks[--count];
+        struct survey_partition *input = &partitions->items[i];
+
+        if (input->is_there) {
+            input->mark = marks[--count];
+            input->is_other |= has_offsets && survey_judge_input(input) == MARK_TOPIC_OTHER;
         }
     }
     free(marks);
     return ok;
+}
+
+static bool marks_name(const struct survey *survey, const char *topic)
+{
+    const struct topic_info any = {.topic = (char *)(uintptr_t)topic, .topic_id = "any"};
+
+    return survey_judge_output(survey, &any) != MARK_TOPIC_UNTOLD;
+}
+
+static bool ask_topics_and_marks(struct survey *survey, struct err *err)
+{
+    if (!survey_ask_topics(survey, err)) {
+        return false;
+    }
+    survey_keep(survey, SIDE_INPUTS, survey_is_read, NULL);
+    return survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err);
+}
+
+/* A mark has only a hash of each name, so the cluster's topics are tried. */
+bool survey_ask_marked(struct survey *survey, struct err *err)
+{
+    const size_t known = survey->marked.count;
+    struct strlist all = {0};
+    bool ok = ask_topics_and_marks(survey, err) &&
+              (survey->config->pipeline_sql == NULL ||
+               topic_metadata_list(survey->admin[SIDE_OUTPUTS], &survey->patience, &all, err));
+
+    for (size_t i = 0; ok && i < all.count; i++) {
+        if (marks_name(survey, all.items[i]) &&
+            !strlist_has(&survey->names[SIDE_OUTPUTS], all.items[i])) {
+            strlist_add(&survey->marked, mem_text(all.items[i]));
+        }
+    }
+    strlist_deinit(&all);
+    return ok && (survey->marked.count == known || ask_topics_and_marks(survey, err));
+}
+
+enum mark_topic survey_judge_input(const struct survey_partition *input)
+{
+    return mark_judge_input(&input->mark.text.topics, survey_topic_id(input));
+}
+
+enum mark_topic survey_judge_output(const struct survey *survey, const struct topic_info *output)
+{
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    enum mark_topic worst = MARK_TOPIC_UNTOLD;
+
+    for (size_t i = 0; output != NULL && i < inputs->count; i++) {
+        const struct mark_topics *mark = &inputs->items[i].mark.text.topics;
+        const enum mark_topic found =
+            mark_judge_output(mark->outputs, mark->output_count, output->topic, output->topic_id);
+
+        worst = found > worst ? found : worst;
+    }
+    return worst;
 }
 
 struct mark_text survey_mark(const struct survey *survey)
@@ -294,23 +354,31 @@ bool survey_write_marks(struct survey *survey, const struct mark_text *mark, str
 {
     const struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
     struct group_offset *items = mem_array(partitions->count, sizeof(*items));
-    char text[MARK_TEXT_SIZE];
     size_t count = 0;
     bool ok;
 
-    mark_text_format(mark, text);
     for (size_t i = 0; i < partitions->count; i++) {
         const struct survey_partition *input = &partitions->items[i];
 
         if (input->to >= 0 && input->is_there) {
-            items[count++] = (struct group_offset){
-                .topic = input->topic, .partition = input->partition, .offset = input->to};
+            struct mark_topics *topics = &items[count].text.topics;
+
+            items[count++] = (struct group_offset){.topic = input->topic,
+                                                   .partition = input->partition,
+                                                   .offset = input->to,
+                                                   .text.records = mark->records};
+            if (survey->config->group_share) {
+                *topics = input->mark.text.topics;
+            }
+            snprintf(topics->input_id, TOPIC_ID_SIZE, "%s",
+                     input->is_other && !input->begins_anew ? SURVEY_DELETED_ID
+                                                            : survey_topic_id(input));
         }
     }
     /* K2, the sync: the mark may name a start that only this disk knows. */
     ok = count == 0 || ((survey->ledger_topic == NULL || ledger_pages_sync(survey->ledger, err)) &&
                         group_offsets_commit(survey->admin[SIDE_INPUTS], survey->config->group_id,
-                                             items, count, text, &survey->patience, err));
+                                             items, count, mark, &survey->patience, err));
     free(items);
     return ok;
 }

@@ -82,6 +82,9 @@ static void add_topics(struct survey *survey, bool errors)
     for (size_t i = 0; i < definition->output_count; i++) {
         add_topic(survey, SIDE_OUTPUTS, mem_text(definition->outputs[i].topic));
     }
+    for (size_t i = 0; i < survey->marked.count; i++) {
+        add_topic(survey, SIDE_OUTPUTS, mem_text(survey->marked.items[i]));
+    }
     for (size_t i = 0; i < survey->outputs.count; i++) {
         add_topic(survey, SIDE_OUTPUTS, mem_text(survey->outputs.items[i].topic));
     }
