@@ -115,9 +115,8 @@ static bool is_needed(const void *arg, const struct survey_partition *partition)
     return partition->is_there && partition->is_named && !partition->is_other;
 }
 
-static bool is_lost(const void *arg, const struct survey_partition *partition)
+static bool is_lost(const void *, const struct survey_partition *partition)
 {
-    (void)arg;
     return partition->until > partition->from && partition->until > partition->input->lost_until;
 }
 
@@ -187,9 +186,8 @@ static bool find_shared_inputs(struct survey *survey, size_t *count_out, struct 
     return true;
 }
 
-static bool is_moved(const void *arg, const struct survey_partition *partition)
+static bool is_moved(const void *, const struct survey_partition *partition)
 {
-    (void)arg;
     return partition->to >= 0;
 }
 
@@ -209,8 +207,8 @@ static bool ask_shared_at_rest(struct survey *survey, bool *moves_out, struct er
     return !*moves_out || shared_marks_ask_at_rest(survey, err);
 }
 
-/* Keeps the inputs that have lost records. With --yes it moves their offsets. */
-static bool accept_shared_inputs(struct survey *survey, struct err *err)
+/* Keeps the inputs that have lost records. With --yes, `move` gets their offsets. */
+static bool accept_shared_inputs(struct survey *survey, struct move *move, struct err *err)
 {
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     size_t count = 0;
@@ -228,15 +226,16 @@ static bool accept_shared_inputs(struct survey *survey, struct err *err)
     survey_keep(survey, SIDE_INPUTS, is_moved, NULL);
     for (size_t i = 0; i < inputs->count; i++) {
         tell_input(survey, &inputs->items[i]);
+        if (moves && config_shares_database(survey->config)) {
+            shared_add_offset(&move->offsets, &inputs->items[i], inputs->items[i].to);
+        } else if (moves) {
+            move->marks = MARKS_FREE;
+        }
     }
     if (count > 0 && survey->line.yes && !moves) {
         answer_add(&survey->answer, "Other processes still run, so only this ledger accepts that.");
     }
-    if (count == 0 || !moves) {
-        return true;
-    }
-    return config_shares_database(survey->config) ? shared_move(survey, NULL, err)
-                                                  : shared_marks_write(survey, err);
+    return true;
 }
 
 /* ---- the database ---- */
@@ -292,11 +291,10 @@ static bool find_batches(struct survey *survey, struct err *err)
 
 /* ---- the command ---- */
 
-static bool put_losses(const struct survey *survey, const struct losses *of_outputs,
-                       struct err *err)
+static bool put_losses(struct survey *survey, const void *of_outputs, struct err *err)
 {
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-    bool ok = ledger_begin(survey->ledger, err) && losses_accept(survey, of_outputs, err) &&
+    bool ok = losses_accept(survey, of_outputs, err) &&
               (survey->database.verdict != ROWS_BEHIND ||
                ledger_database_accept_loss(survey->ledger, &survey->database.found.written, err));
 
@@ -306,19 +304,20 @@ static bool put_losses(const struct survey *survey, const struct losses *of_outp
         ok = ledger_input_loss_accept(survey->ledger, partition->topic, partition->partition,
                                       partition->until, err);
     }
-    return ledger_finish(survey->ledger, ok, err);
+    return ok;
 }
 
-static bool accept_losses(struct survey *survey, struct losses *losses, struct err *err)
+static bool find_losses(struct survey *survey, struct losses *losses, struct move *move,
+                        struct err *err)
 {
     if (!survey_open_ledger_if_any(survey, err)) {
         return false;
     }
     if (survey->ledger == NULL) {
-        return survey_ask_topics(survey, err) && accept_shared_inputs(survey, err);
+        return survey_ask_topics(survey, err) && accept_shared_inputs(survey, move, err);
     }
     if (!find_outputs(survey, losses, err) ||
-        !(survey->config->group_share ? accept_shared_inputs(survey, err)
+        !(survey->config->group_share ? accept_shared_inputs(survey, move, err)
                                       : find_inputs(survey, err)) ||
         !find_batches(survey, err)) {
         return false;
@@ -329,19 +328,21 @@ static bool accept_losses(struct survey *survey, struct losses *losses, struct e
         }
         outdated_tell(survey);
     }
-    return !survey->line.yes || put_losses(survey, losses, err);
+    move->put = put_losses;
+    return true;
 }
 
 bool run_accept_loss(struct survey *survey, struct err *err)
 {
     struct losses losses = {0};
-    bool ok = accept_losses(survey, &losses, err);
+    struct move move = {.arg = &losses};
+    bool ok = find_losses(survey, &losses, &move, err) &&
+              (!survey->line.yes || moved_inputs_write(survey, &move, err));
 
     free(losses.items);
-    if (ok) {
-        survey->answer.nothing = survey->answer.text == NULL;
-        survey->answer.must_decide = true;
-    }
+    shared_offsets_deinit(&move.offsets);
+    survey->answer.nothing = ok && survey->answer.text == NULL;
+    survey->answer.must_decide = ok;
     return ok;
 }
 

@@ -6,9 +6,6 @@
  * what it hadn't delivered of them is gone with the topic. If it had no others, it is settled. But
  * a staged batch is finished by the service first.
  *
- * In transactional mode the next start compares the group's offsets with the ledger, so they are
- * written first. If we are killed between the two, the same command does the rest.
- *
  * A shared job's database is reset in the same way, and needs no ledger for that. Its members write
  * the group's offsets themselves. A shared copy needs none either: its outputs tell. */
 #include "recover/commands/reconcile_shared.h"
@@ -54,7 +51,7 @@ static bool find_old(struct survey *survey, struct err *err)
     int32_t known = (int32_t)ledger_inputs_count(&survey->inputs, topic);
 
     survey_keep(survey, SIDE_INPUTS, is_old, survey);
-    if (known == 0) {
+    if (known == 0 && !config_shares_database(survey->config)) {
         return err_set(err, ERR_USAGE, 0, "the job has never read a topic '%s'", topic);
     }
     if (partitions == 0 && !config_inputs_has(survey->config, topic)) {
@@ -82,21 +79,6 @@ static bool find_old(struct survey *survey, struct err *err)
     return true;
 }
 
-/* [txn] A retry that still waits would write its rows with the old offsets. */
-static bool cancel_retries(struct survey *survey, bool are_harmful, struct err *err)
-{
-    int64_t count = 0;
-    bool ok = !are_harmful || ledger_retry_cancel(survey->ledger, survey->line.input, &count, err);
-
-    if (count > 0) {
-        answer_add(&survey->answer,
-                   "Dead letters of the old topic that waited for a retry: %" PRId64
-                   ". They stay set aside, since they could replace rows of the new one.",
-                   count);
-    }
-    return ok;
-}
-
 /* A reconciled ledger has no transactional batch, but rebuild would believe old marks, so they are
  * replaced too. Not if that ledger is stale: they show the job that it is. */
 static bool replaces_marks(const struct survey *survey)
@@ -106,20 +88,24 @@ static bool replaces_marks(const struct survey *survey)
             survey->outdated.signs == 0);
 }
 
-static bool begin_anew(struct survey *survey, bool keeps_marks, struct err *err)
+/* A retry that still waits would write its rows with the old offsets. */
+static bool put_forgotten(struct survey *survey, const void *, struct err *err)
 {
     const bool has_old_offsets = !survey->config->group_share &&
                                  survey->partitions[SIDE_INPUTS].items[0].is_there &&
                                  old_rows_compare_offsets(survey, survey->line.input);
-    struct mark_text mark = survey_mark(survey);
-    bool ok;
+    int64_t count = 0;
+    bool ok =
+        moved_inputs_put(survey, err) &&
+        (!has_old_offsets || ledger_retry_cancel(survey->ledger, survey->line.input, &count, err));
 
-    mark.delivery = DELIVERY_TRANSACTIONAL;
-    ok = (!replaces_marks(survey) || keeps_marks || survey_write_marks(survey, &mark, err)) &&
-         ledger_begin(survey->ledger, err) && moved_inputs_put(survey, err) &&
-         cancel_retries(survey, has_old_offsets, err) &&
-         survey_take_cluster(survey, SIDE_INPUTS, err) && survey_note_answer(survey, err);
-    return ledger_finish(survey->ledger, ok, err);
+    if (count > 0) {
+        answer_add(&survey->answer,
+                   "Dead letters of the old topic that waited for a retry: %" PRId64
+                   ". They stay set aside, since they could replace rows of the new one.",
+                   count);
+    }
+    return ok && survey_take_cluster(survey, SIDE_INPUTS, err) && survey_note_answer(survey, err);
 }
 
 /* *is_old_out: the ledger has read the old topic. */
@@ -263,7 +249,7 @@ static bool tell_kept_marks(struct survey *survey, struct err *err)
     return true;
 }
 
-bool run_forget(struct survey *survey, struct err *err)
+static bool forget_topic(struct survey *survey, struct move *move, struct err *err)
 {
     bool has_database = config_shares_database(survey->config);
     bool is_shared_copy = survey->config->group_share && !survey->stages_batches;
@@ -271,11 +257,10 @@ bool run_forget(struct survey *survey, struct err *err)
     enum group_topic group = GROUP_OLD;
     bool has_begun = false;
     bool in_outputs = false;
-    bool in_database = false;
     bool in_ledger = false;
     bool same;
 
-    if (has_database && !shared_forget(survey, &in_database, err)) {
+    if (has_database && !shared_forget(survey, &move->offsets, err)) {
         return false;
     }
     if (is_shared_copy && !reconcile_shared_has_begun(survey, &has_begun, err)) {
@@ -295,7 +280,7 @@ bool run_forget(struct survey *survey, struct err *err)
     if (in_ledger && !survey->config->group_share && !check_ledger(survey, err)) {
         return false;
     }
-    same = !in_database && !in_ledger && !in_outputs;
+    same = move->offsets.count == 0 && !in_ledger && !in_outputs;
     if (same) {
         answer_add(&survey->answer, "%s is still the topic that the job has read.",
                    survey->line.input);
@@ -313,12 +298,25 @@ bool run_forget(struct survey *survey, struct err *err)
             "start the job.");
         survey->answer.duplicated.is_unknown = true;
     }
-    if (in_ledger && survey->line.yes && !begin_anew(survey, has_database || has_begun, err)) {
-        return false;
-    }
     survey->answer.nothing = same;
     survey->answer.must_decide = true;
-    return true;
+    if (same || !survey->line.yes) {
+        return true;
+    }
+    if (in_ledger && replaces_marks(survey) && !has_database && !has_begun) {
+        move->marks = MARKS_TRANSACTIONAL;
+    }
+    move->put = in_ledger ? put_forgotten : NULL;
+    return moved_inputs_write(survey, move, err);
+}
+
+bool run_forget(struct survey *survey, struct err *err)
+{
+    struct move move = {.forgotten = survey->line.input};
+    bool ok = forget_topic(survey, &move, err);
+
+    shared_offsets_deinit(&move.offsets);
+    return ok;
 }
 
 int cmd_forget(int argc, char **argv)

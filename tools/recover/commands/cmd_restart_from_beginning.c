@@ -8,8 +8,7 @@
  * settle wait) comes first.
  *
  * If the ledger was lost, a new one takes the job over: it writes its mark over the other one's
- * (O2, the mark). That comes last. If we are killed before it, the next start writes the marks of
- * the same ledger itself, and refuses a new one as before: the same command does it then. */
+ * (O2, the mark). */
 #include "recover/survey/moved_inputs.h"
 #include "recover/survey/old_rows.h"
 #include "recover/survey/outdated.h"
@@ -93,9 +92,8 @@ static bool find_tables(struct restarting *it, struct err *err)
 }
 
 /* A partition that the topic no longer has is retired. */
-static bool is_of_read_topic(const void *arg, const struct survey_partition *partition)
+static bool is_of_read_topic(const void *, const struct survey_partition *partition)
 {
-    (void)arg;
     return partition->is_named && partition->info != NULL && partition->info->partitions > 0;
 }
 
@@ -403,22 +401,12 @@ static bool put_outputs(const struct survey *survey, struct err *err)
     return ok;
 }
 
-/* Marks name a start, and a new ledger has none yet. */
-static bool name_start(struct ledger *ledger, struct err *err)
+static bool put_all(struct survey *survey, const void *arg, struct err *err)
 {
-    char incarnation[INCARNATION_SIZE];
+    const struct restarting *it = arg;
 
-    return ledger_identity(ledger)->incarnation[0] != '\0' ||
-           (ledger_draw_digits(incarnation, sizeof(incarnation), err) &&
-            ledger_learn_incarnation(ledger, incarnation, survey_wall_ms(), err));
-}
-
-static bool put_all(const struct restarting *it, struct err *err)
-{
-    const struct survey *survey = it->survey;
-
-    return name_start(survey->ledger, err) && ledger_begin_anew(survey->ledger, err) &&
-           put_inputs(survey, err) && put_outputs(survey, err) &&
+    return ledger_begin_anew(survey->ledger, err) && put_inputs(survey, err) &&
+           put_outputs(survey, err) &&
            ledger_database_put(survey->ledger, &(struct rows_written){0}, err) &&
            filled_tables_empty(survey->ledger, &it->tables, err) &&
            survey_take_cluster(survey, SIDE_INPUTS, err) &&
@@ -428,29 +416,33 @@ static bool put_all(const struct restarting *it, struct err *err)
                         it->other[0] == '\0' ? "" : ", and takes over from ledger ", it->other);
 }
 
-static bool make_ledger(struct survey *survey, struct err *err)
-{
-    ledger_close(survey->ledger);
-    survey->ledger = NULL;
-    return survey_open_file(survey, ledger_file_options(survey->config), err);
-}
-
-static bool begin_anew(struct restarting *it, struct err *err)
+/* Marks name a ledger and a start, so a new ledger gets both first. */
+static bool name_start(const struct restarting *it, struct err *err)
 {
     struct survey *survey = it->survey;
-    struct mark_text mark;
+    char start[INCARNATION_SIZE];
 
-    survey_settle(survey);
-    if ((survey->database_admin != NULL &&
-         !database_admin_forget_job(survey->database_admin, err)) ||
-        (it->is_lost && !make_ledger(survey, err)) ||
-        !survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err) ||
-        !ledger_begin(survey->ledger, err) ||
-        !ledger_finish(survey->ledger, put_all(it, err), err)) {
-        return false;
+    if (it->is_lost) {
+        survey_close_ledger(survey);
+        if (!survey_open_file(survey, ledger_file_options(survey->config), err)) {
+            return false;
+        }
     }
-    mark = survey_mark(survey);
-    return survey_write_marks(survey, &mark, err);
+    return ledger_identity(survey->ledger)->incarnation[0] != '\0' ||
+           (ledger_draw_digits(start, sizeof(start), err) && ledger_begin(survey->ledger, err) &&
+            ledger_finish(survey->ledger,
+                          ledger_learn_incarnation(survey->ledger, start, survey_wall_ms(), err),
+                          err));
+}
+
+static bool begin_anew(const struct restarting *it, struct err *err)
+{
+    const struct move move = {
+        .marks = MARKS_SETTLED, .row = ROW_DELETED, .put = put_all, .arg = it};
+
+    survey_settle(it->survey);
+    return survey_ask_log(it->survey, SIDE_OUTPUTS, OFFSET_LOG_END, err) && name_start(it, err) &&
+           moved_inputs_write(it->survey, &move, err);
 }
 
 static bool restart_job(struct survey *survey, struct err *err)

@@ -6,9 +6,6 @@
  * records for this delivery (R4, reading back). They don't count as doubles (R5, late writes), nor
  * as a sign of a stale ledger (O3, the look at the outputs' ends).
  *
- * The group's offsets are written first, as in transactional mode the next start compares them with
- * the ledger. If we are killed between the two, the same command does the rest.
- *
  * --to-cut is the way out when an unclean leader election has cut an input (I1, the leader epoch).
  * The job goes back to where others have the offsets of records that it has read. The batch in
  * doubt was planned behind them, so it doesn't read the partition any more.
@@ -116,9 +113,8 @@ static bool choose_targets(struct survey *survey, struct err *err)
     return ok;
 }
 
-static bool goes_back(const void *arg, const struct survey_partition *partition)
+static bool goes_back(const void *, const struct survey_partition *partition)
 {
-    (void)arg;
     return partition->to < partition->input->next_offset;
 }
 
@@ -228,12 +224,10 @@ static bool may_point_forwards(const struct command_line *line)
  * is ahead. */
 static char *find_jump(const struct survey *survey)
 {
-    char *command;
+    char *command = may_point_forwards(&survey->line) && !any_goes_back(survey)
+                        ? jump_command(survey, JUMP_REASON)
+                        : NULL;
 
-    if (any_goes_back(survey)) {
-        return NULL;
-    }
-    command = may_point_forwards(&survey->line) ? jump_command(survey, JUMP_REASON) : NULL;
     if (command == NULL || survey->line.to_time == NULL) {
         return command;
     }
@@ -278,23 +272,12 @@ static bool give_up_batch(struct survey *survey, struct err *err)
     return ledger_finish(survey->ledger, ok, err);
 }
 
-/* The batch in doubt was planned with offsets that the partition had before it was cut. */
-static bool put_targets(struct survey *survey, struct err *err)
+static bool put_targets(struct survey *survey, const void *, struct err *err)
 {
-    bool has_database = survey->database.fills_only_database && !survey->line.to_cut;
-    struct mark_text mark;
-    bool ok;
-
-    if (survey->batch.is_staged && !give_up_batch(survey, err)) {
-        return false;
-    }
-    mark = survey_mark(survey);
-    ok = survey_write_marks(survey, &mark, err) && ledger_begin(survey->ledger, err) &&
-         moved_inputs_put(survey, err) && survey_note_answer(survey, err) &&
-         (!has_database ||
-          (ledger_database_put(survey->ledger, &survey->database.found.written, err) &&
-           ledger_database_go_back(survey->ledger, survey->line.to_batch - 1, err)));
-    return ledger_finish(survey->ledger, ok, err);
+    return moved_inputs_put(survey, err) && survey_note_answer(survey, err) &&
+           (!survey->database.fills_only_database || survey->line.to_cut ||
+            (ledger_database_put(survey->ledger, &survey->database.found.written, err) &&
+             ledger_database_go_back(survey->ledger, survey->line.to_batch - 1, err)));
 }
 
 /* `offsets`: how far the inputs go back in all. */
@@ -333,6 +316,7 @@ static void tell_effect(struct survey *survey, int64_t offsets)
 bool run_rewind(struct survey *survey, struct err *err)
 {
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    const struct move move = {.marks = MARKS_SETTLED, .put = put_targets};
     int64_t offsets;
     char *jump;
 
@@ -343,10 +327,7 @@ bool run_rewind(struct survey *survey, struct err *err)
         return refuse_rewind(survey, err);
     }
     if (!survey_ask_topics(survey, err) || !moved_inputs_keep_read(survey, err) ||
-        !choose_targets(survey, err)) {
-        return false;
-    }
-    if (any_goes_back(survey) && !outdated_ask(survey, err)) {
+        !choose_targets(survey, err) || (any_goes_back(survey) && !outdated_ask(survey, err))) {
         return false;
     }
     jump = find_jump(survey);
@@ -364,7 +345,9 @@ bool run_rewind(struct survey *survey, struct err *err)
         !survey_tell_unsent(survey, survey->line.to_batch - 1, err)) {
         return false;
     }
-    if (inputs->count > 0 && survey->line.yes && !put_targets(survey, err)) {
+    if (inputs->count > 0 && survey->line.yes &&
+        ((survey->batch.is_staged && !give_up_batch(survey, err)) ||
+         !moved_inputs_write(survey, &move, err))) {
         return false;
     }
     tell_effect(survey, offsets);

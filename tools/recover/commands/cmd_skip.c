@@ -9,7 +9,6 @@
  * jump.c has --to, --to-time and --to-end, and shared_marks.c a shared job without a ledger. */
 #include "recover/commands/jump.h"
 #include "config/config_inputs.h"
-#include "recover/survey/shared_database.h"
 #include "recover/survey/shared_marks.h"
 
 #include "base/advice.h"
@@ -43,7 +42,7 @@ static bool refuse_topic(const struct survey *survey, struct err *err)
         is_error = config_inputs_leads_to(config->error_topic, config->input_topics.items[i],
                                           record->topic);
     }
-    if (!is_error) {
+    if (!is_error || survey->ledger == NULL) {
         return err_set(err, ERR_USAGE, 0, "the job has never read %s[%d]", record->topic,
                        (int)record->partition);
     }
@@ -55,17 +54,14 @@ static bool refuse_topic(const struct survey *survey, struct err *err)
                        .text);
 }
 
-static bool put_skip(const struct survey *survey, struct err *err)
+static bool put_skip(const struct survey *survey, const struct ledger_record *record,
+                     struct err *err)
 {
-    const struct ledger_record record = {.topic = survey->line.record.topic,
-                                         .partition = survey->line.record.partition,
-                                         .offset = survey->line.record.offset};
-    bool ok =
-        ledger_begin(survey->ledger, err) &&
-        ledger_skip_put(survey->ledger, &record, survey->line.reason, survey_wall_ms(), err) &&
-        ledger_event(survey->ledger, EVENT_OPERATOR, 0, survey_wall_ms(), err,
-                     "%s[%d] offset %" PRId64 " is given up: %s", record.topic,
-                     (int)record.partition, record.offset, survey->line.reason);
+    bool ok = ledger_begin(survey->ledger, err) &&
+              ledger_skip_put(survey->ledger, record, survey->line.reason, survey_wall_ms(), err) &&
+              ledger_event(survey->ledger, EVENT_OPERATOR, 0, survey_wall_ms(), err,
+                           "%s[%d] offset %" PRId64 " is given up: %s", record->topic,
+                           (int)record->partition, record->offset, survey->line.reason);
 
     return ledger_finish(survey->ledger, ok, err);
 }
@@ -106,17 +102,16 @@ static bool skip_row(struct survey *survey, struct err *err)
 
 /* The inputs have moved when a batch is staged. But the database may still refuse the row that
  * output.table has made of the record. */
-static bool check_not_processed(const struct survey *survey, int64_t next_offset, struct err *err)
+static bool check_not_processed(const struct survey *survey, const struct ledger_record *given,
+                                int64_t next_offset, struct err *err)
 {
-    const struct command_line_offset *given = &survey->line.record;
-    const struct ledger_record record = {
-        .topic = given->topic, .partition = given->partition, .offset = given->offset};
     bool is_staged = false;
 
     if (given->offset >= next_offset) {
         return true;
     }
-    if (!ledger_refused_is_staged(survey->ledger, &record, &is_staged, err)) {
+    if (survey->ledger != NULL &&
+        !ledger_refused_is_staged(survey->ledger, given, &is_staged, err)) {
         return false;
     }
     if (is_staged && survey->config->output_table != NULL) {
@@ -131,23 +126,33 @@ static bool check_not_processed(const struct survey *survey, int64_t next_offset
                              : "");
 }
 
+/* Without a ledger, the decision goes to a shared job's database, also while the job runs. */
 static bool skip_record(struct survey *survey, struct err *err)
 {
-    const struct command_line_offset *record = &survey->line.record;
+    const struct command_line *line = &survey->line;
+    const struct ledger_record *record =
+        &(struct ledger_record){.topic = line->record.topic,
+                                .partition = line->record.partition,
+                                .offset = line->record.offset};
+    const struct shared_offset *row =
+        shared_offsets_find(&survey->shared.offsets, record->topic, record->partition);
     int64_t at = ledger_inputs_find(&survey->inputs, record->topic, record->partition);
 
-    if (at < 0) {
+    if (at < 0 && row == NULL) {
         return refuse_topic(survey, err);
     }
-    if (!check_not_processed(survey, survey->inputs.items[at].next_offset, err) ||
-        (survey->line.yes && !put_skip(survey, err))) {
+    if (!check_not_processed(survey, record,
+                             row != NULL ? row->next_offset : survey->inputs.items[at].next_offset,
+                             err)) {
         return false;
     }
     answer_add(&survey->answer,
                "%s[%d] offset %" PRId64 " is set aside if it still can't be processed. "
                "All other records are processed as before.",
                record->topic, (int)record->partition, record->offset);
-    return true;
+    return !line->yes ||
+           (row != NULL ? database_admin_skip(survey->database_admin, record, line->reason, err)
+                        : put_skip(survey, record, err));
 }
 
 static bool run_skip(struct survey *survey, struct err *err)
@@ -156,16 +161,17 @@ static bool run_skip(struct survey *survey, struct err *err)
         return jump_run(survey, err);
     }
     if (config_shares_database(survey->config)) {
-        return shared_skip(survey, err);
+        return survey->line.row_batch > 0
+                   ? err_set(err, ERR_USAGE, 0,
+                             "several processes share this job, so no batch of it waits. If the "
+                             "job stops at a row, its message has the command, with --record")
+                   : survey_ask_shared(survey, err) && skip_record(survey, err);
     }
-    if (!(survey->line.row_batch > 0 ? survey_open_ledger(survey, err)
-                                     : survey_open_ledger_if_any(survey, err))) {
-        return false;
+    if (survey->line.row_batch > 0) {
+        return survey_open_ledger(survey, err) && skip_row(survey, err);
     }
-    if (survey->ledger == NULL) {
-        return shared_marks_skip(survey, err);
-    }
-    return survey->line.row_batch > 0 ? skip_row(survey, err) : skip_record(survey, err);
+    return survey_open_ledger_if_any(survey, err) &&
+           (survey->ledger == NULL ? shared_marks_skip(survey, err) : skip_record(survey, err));
 }
 
 int cmd_skip(int argc, char **argv)

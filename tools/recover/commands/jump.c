@@ -3,12 +3,11 @@
  *     is the ledger outdated? → targets chosen → a batch in doubt is given up
  *     → marks → the job's row → the ledger
  *
- * The ledger comes last, so that the same command does the rest after a kill. Marks and row get the
- * offsets of all inputs: a killed command with other targets may have changed any of them. */
+ * Marks and row get the offsets of all inputs: a killed command with other targets may have changed
+ * any of them. */
 #include "recover/commands/jump.h"
 
 #include "base/advice.h"
-#include "base/failpoint.h"
 #include "base/mem.h"
 #include "base/strbuf.h"
 #include "recover/survey/moved_inputs.h"
@@ -222,14 +221,13 @@ static void jump_tell(struct survey *survey)
     answer_add(&survey->answer,
                "Up to %s records are given up, without dead letters. What is in the %s stays.",
                TEXT_NUMBER(offsets), survey->stages_batches ? "tables" : "outputs");
-    if (survey->config->output_table != NULL && survey->config->database != NULL) {
+    if (survey->config->output_table != NULL) {
+        const bool can_repair = survey->config->database != NULL;
+
         answer_add(&survey->answer,
-                   "If they are change events, the tables will differ from their source. To fix "
-                   "that once the job runs again: %s",
-                   advice_command("repair --delete").text);
-    } else if (survey->config->output_table != NULL) {
-        answer_add(&survey->answer,
-                   "If they are change events, the tables will differ from their source.");
+                   "If they are change events, the tables will differ from their source.%s%s",
+                   can_repair ? " To fix that once the job runs again: " : "",
+                   can_repair ? advice_command("repair --delete").text : "");
     }
     if (!survey->line.yes) {
         char *command = jump_command(survey, survey->line.reason);
@@ -241,29 +239,10 @@ static void jump_tell(struct survey *survey)
 
 /* ---- doing it ---- */
 
-static bool jump_write_row(const struct survey *survey, struct err *err)
-{
-    const struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
-    struct ledger_inputs inputs = {.count = partitions->count};
-    bool ok;
-
-    if (survey->database.found.written.batch == 0) {
-        return true; /* there is no database, or it has no offsets yet */
-    }
-    inputs.items = mem_array(inputs.count, sizeof(*inputs.items));
-    for (size_t i = 0; i < inputs.count; i++) {
-        inputs.items[i] = *partitions->items[i].input;
-        inputs.items[i].next_offset = partitions->items[i].to;
-    }
-    ok = database_admin_jump(survey->database_admin, survey->ledger, &inputs, err);
-    free(inputs.items);
-    return ok;
-}
-
-static bool jump_write_ledger(const struct survey *survey, struct err *err)
+static bool jump_put(struct survey *survey, const void *, struct err *err)
 {
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-    bool ok = ledger_begin(survey->ledger, err);
+    bool ok = true;
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
         const struct ledger_input input = survey_input(&inputs->items[i]);
@@ -271,30 +250,13 @@ static bool jump_write_ledger(const struct survey *survey, struct err *err)
         ok = !jump_moves(&inputs->items[i]) ||
              ledger_skipped_put(survey->ledger, &input, survey->line.reason, survey_wall_ms(), err);
     }
-    return ledger_finish(survey->ledger, ok && failpoint("skip-before-commit", err), err);
-}
-
-static bool jump_write(struct survey *survey, struct err *err)
-{
-    struct mark_text mark;
-
-    if (survey->in_doubt && !unsent_batch_give_up(survey, err)) {
-        return false;
-    }
-    mark = survey_mark(survey);
-    if (!survey_write_marks(survey, &mark, err)) {
-        return false;
-    }
-    if (!failpoint("skip-after-marks", err) || !jump_write_row(survey, err) ||
-        !jump_write_ledger(survey, err)) {
-        return err_wrap(err,
-                        "the jump isn't finished, so repeat the command before the job starts");
-    }
-    return failpoint("skip-after-commit", err);
+    return ok;
 }
 
 bool jump_run(struct survey *survey, struct err *err)
 {
+    const struct move move = {.marks = MARKS_SETTLED, .row = ROW_MOVED, .put = jump_put};
+
     if (!survey_refuse_shared(survey, err) || !survey_open_ledger(survey, err) ||
         !survey_ask_database(survey, false, err) || !survey_ask_sql(survey, err) ||
         !survey_check_database(survey, err) || !outdated_ask(survey, err) ||
@@ -303,5 +265,7 @@ bool jump_run(struct survey *survey, struct err *err)
         return false;
     }
     jump_tell(survey);
-    return survey->answer.nothing || !survey->line.yes || jump_write(survey, err);
+    return survey->answer.nothing || !survey->line.yes ||
+           ((!survey->in_doubt || unsent_batch_give_up(survey, err)) &&
+            moved_inputs_write(survey, &move, err));
 }

@@ -3,8 +3,10 @@
 #include "recover/survey/moved_inputs.h"
 
 #include "base/advice.h"
+#include "base/failpoint.h"
 #include "base/mem.h"
 #include "ledger/ledger_edit.h"
+#include "recover/survey/shared_marks.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -22,9 +24,8 @@ bool moved_inputs_check_settled(const struct survey *survey, struct err *err)
                    advice_command("mend").text);
 }
 
-static bool is_read(const void *arg, const struct survey_partition *partition)
+static bool is_read(const void *, const struct survey_partition *partition)
 {
-    (void)arg;
     return partition->is_named && partition->input != NULL;
 }
 
@@ -198,4 +199,60 @@ bool moved_inputs_put(const struct survey *survey, struct err *err)
         }
     }
     return ok;
+}
+
+/* ---- writing ---- */
+
+static bool move_marks(struct survey *survey, enum move_marks marks, struct err *err)
+{
+    if (marks == MARKS_KEPT || marks == MARKS_FREE) {
+        return marks == MARKS_KEPT || shared_marks_write(survey, err);
+    }
+    struct mark_text mark = survey_mark(survey);
+
+    mark.delivery = marks == MARKS_TRANSACTIONAL ? DELIVERY_TRANSACTIONAL : mark.delivery;
+    return survey_write_marks(survey, &mark, err);
+}
+
+static bool move_database(const struct survey *survey, const struct move *move, struct err *err)
+{
+    const struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
+    struct database_admin *admin = survey->database_admin;
+    struct ledger_inputs inputs = {.count = partitions->count};
+    bool ok;
+
+    if (move->offsets.count > 0) {
+        return database_admin_move(admin, &move->offsets, move->forgotten, err);
+    }
+    if (move->row == ROW_DELETED && admin != NULL) {
+        return database_admin_forget_job(admin, err);
+    }
+    if (move->row != ROW_MOVED || survey->database.found.written.batch == 0) {
+        return true;
+    }
+    inputs.items = mem_array(inputs.count, sizeof(*inputs.items));
+    for (size_t i = 0; i < inputs.count; i++) {
+        inputs.items[i] = *partitions->items[i].input;
+        inputs.items[i].next_offset = partitions->items[i].to;
+    }
+    ok = database_admin_jump(admin, survey->ledger, &inputs, err);
+    free(inputs.items);
+    return ok;
+}
+
+bool moved_inputs_write(struct survey *survey, const struct move *move, struct err *err)
+{
+    bool ok;
+
+    if (!move_marks(survey, move->marks, err)) {
+        return false;
+    }
+    ok = failpoint("skip-after-marks", err) && move_database(survey, move, err);
+    if (ok && move->put != NULL) {
+        ok = ledger_begin(survey->ledger, err) && move->put(survey, move->arg, err) &&
+             failpoint("skip-before-commit", err);
+        ok = ledger_finish(survey->ledger, ok, err);
+    }
+    return ok ? failpoint("skip-after-commit", err)
+              : err_wrap(err, "the command isn't finished, so repeat it before the job starts");
 }

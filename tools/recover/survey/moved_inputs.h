@@ -26,4 +26,25 @@ MUST_CHECK bool moved_inputs_find_cut(struct survey *survey, struct err *err);
  * partition that isn't there is retired. */
 MUST_CHECK bool moved_inputs_put(const struct survey *survey, struct err *err);
 
+enum move_marks {
+    MARKS_KEPT,
+    MARKS_SETTLED,       /* survey_mark */
+    MARKS_TRANSACTIONAL, /* the same, whatever the mode of the ledger's last batch */
+    MARKS_FREE,          /* shared_marks_write */
+};
+
+/* What a command changes. Zero leaves everything as it is. */
+struct move {
+    enum move_marks marks;
+    enum { ROW_KEPT, ROW_MOVED, ROW_DELETED } row; /* of a lone job, if its database has one */
+    struct shared_offsets offsets;                 /* of a shared job's database, */
+    const char *forgotten;                         /* … as in database_admin_move */
+    bool (*put)(struct survey *survey, const void *arg, struct err *err); /* [txn] the ledger */
+    const void *arg;
+};
+
+/* Writes the marks, then the database, then the ledger (I7, the jump). The ledger comes last, so
+ * that the same command finds the rest to do after a kill. Marks and row get each input's `to`. */
+MUST_CHECK bool moved_inputs_write(struct survey *survey, const struct move *move, struct err *err);
+
 #endif

@@ -89,43 +89,6 @@ bool shared_retry(struct survey *survey, struct err *err)
     return true;
 }
 
-/* ---- skip ---- */
-
-bool shared_skip(struct survey *survey, struct err *err)
-{
-    const struct command_line_offset *given = &survey->line.record;
-    const struct ledger_record record = {
-        .topic = given->topic, .partition = given->partition, .offset = given->offset};
-    const struct shared_offset *row;
-
-    if (survey->line.row_batch > 0) {
-        return err_set(
-            err, ERR_USAGE, 0,
-            "several processes share this job, so no batch of it waits. If the job stops "
-            "at a row, its message has the command, with --record");
-    }
-    if (!survey_ask_shared(survey, err)) {
-        return false;
-    }
-    row = shared_offsets_find(&survey->shared.offsets, given->topic, given->partition);
-    if (row == NULL) {
-        return err_set(err, ERR_USAGE, 0, "the job has never read %s[%d]", given->topic,
-                       (int)given->partition);
-    }
-    if (given->offset < row->next_offset) {
-        return err_set(err, ERR_USAGE, 0,
-                       "%s[%d] offset %" PRId64
-                       " was processed; the job goes on at offset %" PRId64,
-                       given->topic, (int)given->partition, given->offset, row->next_offset);
-    }
-    answer_add(&survey->answer,
-               "%s[%d] offset %" PRId64 " is set aside if it "
-               "still can't be processed. All other records are processed as before.",
-               given->topic, (int)given->partition, given->offset);
-    return !survey->line.yes ||
-           database_admin_skip(survey->database_admin, &record, survey->line.reason, err);
-}
-
 /* ---- forget ---- */
 
 static struct shared_offset row_at(const struct survey_partition *partition, int64_t offset)
@@ -137,6 +100,14 @@ static struct shared_offset row_at(const struct survey_partition *partition, int
 
     memcpy(row.topic_id, survey_topic_id(partition), strlen(survey_topic_id(partition)));
     return row;
+}
+
+void shared_add_offset(struct shared_offsets *offsets, const struct survey_partition *partition,
+                       int64_t offset)
+{
+    const struct shared_offset row = row_at(partition, offset);
+
+    (void)shared_offsets_put(offsets, &row);
 }
 
 static bool is_forgotten(const void *arg, const struct survey_partition *partition)
@@ -160,7 +131,7 @@ static bool rows_are_old(const struct survey *survey, const char *topic_id)
     return are_old;
 }
 
-bool shared_forget(struct survey *survey, bool *is_old_out, struct err *err)
+bool shared_forget(struct survey *survey, struct shared_offsets *offsets, struct err *err)
 {
     const struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
     const char *topic = survey->line.input;
@@ -179,20 +150,18 @@ bool shared_forget(struct survey *survey, bool *is_old_out, struct err *err)
             "it first, then try again",
             topic);
     }
-    *is_old_out = rows_are_old(survey, survey_topic_id(&partitions->items[0]));
-    if (*is_old_out && !old_rows_check(survey, topic, err)) {
-        return false;
-    }
-    if (!*is_old_out || !survey->line.yes) {
+    if (!rows_are_old(survey, survey_topic_id(&partitions->items[0]))) {
         return true;
     }
-    if (!survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err)) {
+    if (!old_rows_check(survey, topic, err) ||
+        !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err)) {
         return false;
     }
     for (size_t i = 0; i < partitions->count; i++) {
-        partitions->items[i].to = partitions->items[i].log[OFFSET_LOG_START];
+        shared_add_offset(offsets, &partitions->items[i],
+                          partitions->items[i].log[OFFSET_LOG_START]);
     }
-    return shared_move(survey, topic, err);
+    return true;
 }
 
 /* ---- accept-loss ---- */
@@ -205,24 +174,6 @@ int64_t shared_next_offset(const struct survey *survey, const struct survey_part
     return row == NULL || shared_offset_is_of_other_topic(row, survey_topic_id(partition))
                ? -1
                : row->next_offset;
-}
-
-bool shared_move(struct survey *survey, const char *forgotten, struct err *err)
-{
-    const struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
-    struct shared_offsets rows = {0};
-    bool ok;
-
-    for (size_t i = 0; i < partitions->count; i++) {
-        const struct shared_offset row = row_at(&partitions->items[i], partitions->items[i].to);
-
-        if (row.next_offset >= 0) {
-            (void)shared_offsets_put(&rows, &row);
-        }
-    }
-    ok = database_admin_move(survey->database_admin, &rows, forgotten, err);
-    shared_offsets_deinit(&rows);
-    return ok;
 }
 
 /* ---- reconcile ---- */
@@ -284,7 +235,7 @@ static void reconcile_partition(struct survey *survey, struct survey_partition *
 
     reconcile_tell(survey, partition, was, row.next_offset);
     if (old == NULL || row.next_offset != was) {
-        (void)shared_offsets_put(moved, &row);
+        shared_add_offset(moved, partition, row.next_offset);
     }
     row.first_unsent = old == NULL ? -1 : old->first_unsent;
     partition->to = shared_offset_claim(&row, -1);
@@ -353,9 +304,7 @@ bool shared_reconcile(struct survey *survey, size_t *count_out, struct err *err)
     is_first = reconcile_begins_at_group(survey);
     for (size_t i = 0; is_first && i < partitions->count; i++) {
         if (partitions->items[i].mark.offset < 0) {
-            struct shared_offset row = row_at(&partitions->items[i], partitions->items[i].began);
-
-            (void)shared_offsets_put(&moved, &row);
+            shared_add_offset(&moved, &partitions->items[i], partitions->items[i].began);
         }
     }
     ok = !survey->line.yes || moved.count == 0 ||
