@@ -9,8 +9,8 @@
  * no database. */
 MUST_CHECK bool shared_retry(struct survey *survey, struct err *err);
 
-/* If the database has offsets of a deleted topic with the name of --input, this adds the new topic's
- * first ones to `offsets`. */
+/* If the database has offsets of a deleted topic with the name of --input, this adds the new
+ * topic's first ones to `offsets`. */
 MUST_CHECK bool shared_forget(struct survey *survey, struct shared_offsets *offsets,
                               struct err *err);
 
