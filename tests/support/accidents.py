@@ -205,7 +205,6 @@ class Day:
         for service in sorted(codes, key=lambda each: each is self.service):
             self.warnings = "\n".join(re.findall(r"(?m) (?:warning|error): (.*)$", service.log()))
             self.story.append(f"$ oncesinkd: exit {codes[service]}\n{self.warnings}")
-            self._take_warnings(self.warnings)
             if self.has_run and "nothing shows an earlier run" in service.log():
                 self.story.append("it begins as a new job")
                 self.lost.covered |= self.deleted | self.expired
@@ -214,15 +213,6 @@ class Day:
             self.off_disk, self.topic_has_ledger = set(), bool(self.ledger_topic)
         self._drop_volumes()
         return codes[self.service]
-
-    def _take_warnings(self, text):
-        """Where no evidence is left, no command can announce anything. The job says what it can't know."""
-        if "has no record of this job" in text:
-            self.lost.covered |= self.destroyed
-        if re.search(rf"[Ii]f '?{self.input}'? was recreated", text):
-            self.lost.covered |= self.deleted | (self.expired if "records are lost, too" in text else set())
-        if re.search(r"nothing tells whether .* is duplicated", text):
-            self.duplicated.covered |= self.forgotten
 
     def run(self, *arguments, **how):
         self.start("--until-end", *arguments, **how)
@@ -334,9 +324,11 @@ class Day:
             exposed = self.deleted - set(self.got())    # it announces only unread records
         else:
             exposed = self.deleted | self.expired | self.destroyed
-        self.lost.take(text, exposed)
+        if " mend " not in command:
+            self.lost.take(text, exposed)
         self.duplicated.take(text, self.forgotten)
-        self._take_warnings(text)
+        if re.search(r"nothing tells whether .* is duplicated", text):
+            self.duplicated.covered |= self.forgotten
 
     def compare(self):
         """The numbers that are missing, and those that are there once more."""
@@ -395,6 +387,8 @@ class Operator:
         shown = self._call(command)
         assert shown.code in (0, 77), self.day.told()
         if "would do: " in shown.text:
+            assert not re.search(r"(?m)^would do: .*(records are lost|records may be lost)", shown.text), \
+                f"{self.day.told()}\nmend would accept a loss"
             done = self._confirm(command, shown)
             assert "done: " in done.text, f"{self.day.told()}\n--yes doesn't end as its preview"
             return True

@@ -16,7 +16,7 @@
  * check).
  *
  * A shared job's offsets move past an input's loss at once, in its group or its database. So any
- * process goes on, also one with a new ledger. */
+ * process goes on, also one with a new ledger. Its marks forget an output that was deleted. */
 #include "recover/survey/losses.h"
 #include "recover/survey/moved_inputs.h"
 #include "recover/survey/old_rows.h"
@@ -310,7 +310,8 @@ static bool put_losses(struct survey *survey, const void *of_outputs, struct err
 static bool find_losses(struct survey *survey, struct losses *losses, struct move *move,
                         struct err *err)
 {
-    if (!survey_open_ledger_if_any(survey, err)) {
+    if (!survey_open_ledger_if_any(survey, err) ||
+        (survey->config->group_share && !shared_marks_accept_outputs(survey, true, err))) {
         return false;
     }
     if (survey->ledger == NULL) {

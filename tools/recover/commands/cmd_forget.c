@@ -7,7 +7,7 @@
  * a staged batch is finished by the service first.
  *
  * A shared job's database is reset in the same way, and needs no ledger for that. Its members write
- * the group's offsets themselves. A shared copy needs none either: its outputs tell. */
+ * the group's offsets themselves. Other shared jobs need none either: their marks tell. */
 #include "recover/commands/reconcile_shared.h"
 #include "recover/survey/moved_inputs.h"
 #include "recover/survey/old_rows.h"
@@ -51,7 +51,7 @@ static bool find_old(struct survey *survey, struct err *err)
     int32_t known = (int32_t)ledger_inputs_count(&survey->inputs, topic);
 
     survey_keep(survey, SIDE_INPUTS, is_old, survey);
-    if (known == 0 && !config_shares_database(survey->config)) {
+    if (known == 0 && !survey->config->group_share) {
         return err_set(err, ERR_USAGE, 0, "the job has never read a topic '%s'", topic);
     }
     if (partitions == 0 && !config_inputs_has(survey->config, topic)) {
@@ -75,17 +75,23 @@ static bool find_old(struct survey *survey, struct err *err)
     for (size_t i = 0; i < inputs->count; i++) {
         inputs->items[i].to = inputs->items[i].log[OFFSET_LOG_START];
         inputs->items[i].is_other = true; /* the person says so, if the brokers don't */
+        inputs->items[i].begins_anew = true;
     }
     return true;
 }
 
-/* A reconciled ledger has no transactional batch, but rebuild would believe old marks, so they are
- * replaced too. Not if that ledger is stale: they show the job that it is. */
-static bool replaces_marks(const struct survey *survey)
+/* A lone job's marks are replaced, or a rebuilt ledger would forget the topic once more. Not if the
+ * ledger is stale: they show the job that it is. */
+static enum move_marks marks_after(const struct survey *survey)
 {
-    return ledger_identity(survey->ledger)->batch_by_mark ||
-           (!survey->config->group_share && survey->config->delivery == DELIVERY_TRANSACTIONAL &&
-            survey->outdated.signs == 0);
+    const bool is_newest = survey->outdated.signs == 0;
+
+    if (ledger_identity(survey->ledger)->batch_by_mark ||
+        (is_newest && survey->config->delivery == DELIVERY_TRANSACTIONAL)) {
+        return MARKS_TRANSACTIONAL;
+    }
+    return is_newest && survey->partitions[SIDE_INPUTS].items[0].mark.ours ? MARKS_SETTLED
+                                                                           : MARKS_KEPT;
 }
 
 /* A retry that still waits would write its rows with the old offsets. */
@@ -116,51 +122,6 @@ static bool look_in_ledger(struct survey *survey, bool *is_old_out, struct err *
         return false;
     }
     *is_old_out = survey->partitions[SIDE_INPUTS].count > 0;
-    return true;
-}
-
-/* For shared SQL, whose outputs name no input. Kafka deletes a topic's offsets with the topic, but
- * a member may commit an old one just afterwards. */
-enum group_topic {
-    GROUP_OLD,    /* it has no offset, or one that this file has committed, or the log lacks */
-    GROUP_NEW,    /* another member has read today's topic, so the offsets must stay */
-    GROUP_UNSURE, /* this file is a backup, and a later start of its ledger has committed them */
-};
-
-static bool group_judge(struct survey *survey, enum group_topic *topic_out, struct err *err)
-{
-    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-    bool has_offset = false;
-    bool has_old_offset = false;
-    bool is_backup = false;
-
-    if (!survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err) ||
-        !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err)) {
-        return false;
-    }
-    for (size_t i = 0; i < inputs->count; i++) {
-        const struct survey_partition *input = &inputs->items[i];
-        const struct mark_text *mark = &input->mark.text;
-        bool is_known = false;
-
-        if (!input->mark.ours || input->mark.offset <= input->log[OFFSET_LOG_START]) {
-            continue;
-        }
-        has_offset = true;
-        if (input->mark.offset > input->log[OFFSET_LOG_END]) {
-            has_old_offset = true;
-        } else if (strcmp(mark->uuid, ledger_identity(survey->ledger)->uuid) == 0) {
-            if (!ledger_knows_incarnation(survey->ledger, mark->incarnation, &is_known, err)) {
-                return false;
-            }
-            has_old_offset |= is_known;
-            is_backup |= !is_known;
-        }
-    }
-    *topic_out = GROUP_OLD;
-    if (has_offset && !has_old_offset) {
-        *topic_out = is_backup ? GROUP_UNSURE : GROUP_NEW;
-    }
     return true;
 }
 
@@ -222,92 +183,37 @@ static bool tell_forgotten(struct survey *survey, struct err *err)
     return true;
 }
 
-/* The ledger gets today's id, which reconcile takes for a proof that the marks are today's. But the
- * job may have committed an old offset just after the topic was created again. */
-static bool tell_kept_marks(struct survey *survey, struct err *err)
-{
-    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-    bool may_skip = false;
-
-    if ((survey->outdated.signs & OUTDATED_BY_GROUP) == 0 || replaces_marks(survey)) {
-        return true;
-    }
-    if (!survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err)) {
-        return false;
-    }
-    for (size_t i = 0; i < inputs->count; i++) {
-        const struct survey_partition *input = &inputs->items[i];
-
-        may_skip |= input->mark.ours && input->mark.offset > input->log[OFFSET_LOG_START];
-    }
-    if (may_skip) {
-        answer_add(&survey->answer,
-                   "The group's offsets stay, and after forget they count as the new topic's. If "
-                   "the job has never read that topic, it may skip the records below them. Then "
-                   "restore this backup again, and run reconcile before forget.");
-    }
-    return true;
-}
-
 static bool forget_topic(struct survey *survey, struct move *move, struct err *err)
 {
-    bool has_database = config_shares_database(survey->config);
-    bool is_shared_copy = survey->config->group_share && !survey->stages_batches;
-    bool is_shared_sql = survey->config->group_share && !is_shared_copy && !has_database;
-    enum group_topic group = GROUP_OLD;
-    bool has_begun = false;
-    bool in_outputs = false;
+    const bool is_shared = survey->config->group_share;
+    const bool has_database = config_shares_database(survey->config);
+    bool in_group = false;
     bool in_ledger = false;
-    bool same;
 
-    if (has_database && !shared_forget(survey, &move->offsets, err)) {
+    if ((has_database && !shared_forget(survey, &move->offsets, err)) ||
+        ((!is_shared || access(survey->view.path, F_OK) == 0) &&
+         !look_in_ledger(survey, &in_ledger, err))) {
         return false;
     }
-    if (is_shared_copy && !reconcile_shared_has_begun(survey, &has_begun, err)) {
+    if (is_shared && !has_database &&
+        (!reconcile_shared_forget(survey, in_ledger, &in_group, err) ||
+         (in_ledger && !look_in_ledger(survey, &in_ledger, err)))) {
         return false;
     }
-    if ((!(has_database || is_shared_copy) || access(survey->view.path, F_OK) == 0) &&
-        !look_in_ledger(survey, &in_ledger, err)) {
+    if (in_ledger && !is_shared && !check_ledger(survey, err)) {
         return false;
     }
-    if (is_shared_copy && !in_ledger && !reconcile_shared_forget(survey, &in_outputs, err)) {
-        return false;
-    }
-    if (is_shared_sql && in_ledger && !group_judge(survey, &group, err)) {
-        return false;
-    }
-    has_begun |= group == GROUP_NEW;
-    if (in_ledger && !survey->config->group_share && !check_ledger(survey, err)) {
-        return false;
-    }
-    same = move->offsets.count == 0 && !in_ledger && !in_outputs;
-    if (same) {
+    survey->answer.must_decide = true;
+    survey->answer.nothing = move->offsets.count == 0 && !in_ledger && !in_group;
+    if (survey->answer.nothing) {
         answer_add(&survey->answer, "%s is still the topic that the job has read.",
                    survey->line.input);
-    } else if (!tell_forgotten(survey, err) || !tell_kept_marks(survey, err)) {
-        return false;
-    }
-    if (in_ledger && has_begun) {
-        answer_add(&survey->answer, "Another process has begun that: the group's offsets stay.");
-    }
-    if (group == GROUP_UNSURE) {
-        answer_add(
-            &survey->answer,
-            "This ledger is a backup. If the job has already read the new topic, all that it "
-            "has sent for it is duplicated. To avoid that, remove this ledger instead, and "
-            "start the job.");
-        survey->answer.duplicated.is_unknown = true;
-    }
-    survey->answer.nothing = same;
-    survey->answer.must_decide = true;
-    if (same || !survey->line.yes) {
         return true;
     }
-    if (in_ledger && replaces_marks(survey) && !has_database && !has_begun) {
-        move->marks = MARKS_TRANSACTIONAL;
-    }
+    move->marks = is_shared ? MARKS_KEPT : marks_after(survey);
     move->put = in_ledger ? put_forgotten : NULL;
-    return moved_inputs_write(survey, move, err);
+    return tell_forgotten(survey, err) &&
+           (!survey->line.yes || moved_inputs_write(survey, move, err));
 }
 
 bool run_forget(struct survey *survey, struct err *err)

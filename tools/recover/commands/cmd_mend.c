@@ -255,7 +255,8 @@ static bool mend_topics(struct mending *it, struct err *err)
     struct strlist others = {0};
     bool ok = true;
 
-    if (!(survey->config->group_share ? survey_ask_marked : survey_ask_topics)(survey, err)) {
+    if (!(survey->config->group_share ? survey_ask_marked(survey, (struct topics_wanted){0}, err)
+                                      : survey_ask_topics(survey, err))) {
         add_finding(it, "to decide", err->text, NULL); /* such as another cluster */
         return err->kind == ERR_DECISION;
     }
@@ -346,7 +347,7 @@ static bool mend_job(struct mending *it, struct err *err)
     }
     if (survey->ledger == NULL) {
         answer_add(&it->answer, "not checked: without a ledger, only the job's log tells of a bad "
-                                "record, or of an output that has lost records");
+                                "record, or of an output whose log was truncated");
         return try_step(it, &ACCEPT_LOSS, err);
     }
     if (survey->outdated.signs != 0 && count_left(it) > 0) {

@@ -16,6 +16,7 @@
  * where the ledger knows the input as delivered. Records that replay sends have the number of a
  * settled batch: so the next call takes them for what they are. */
 #include "recover/commands/replay.h"
+#include "recover/survey/shared_marks.h"
 
 #include "base/advice.h"
 #include "base/log.h"
@@ -500,7 +501,7 @@ static bool replay_losses(struct replay *replay, struct replay_sender **sender_o
                survey->line.yes ? "%s records were sent again."
                                 : "For this, %s input records are looked through.",
                TEXT_NUMBER(survey->line.yes ? sent : replay->left));
-    return true;
+    return !survey->config->group_share || shared_marks_accept_outputs(survey, false, err);
 }
 
 static bool run_replay(struct survey *survey, struct err *err)

@@ -121,6 +121,7 @@ static bool find_beginnings(struct restarting *it, struct err *err)
         struct survey_partition *partition = &inputs->items[i];
 
         partition->to = partition->log[first];
+        partition->begins_anew = true;
         if (partition->mark.offset >= 0 && partition->mark.ours &&
             strcmp(partition->mark.text.uuid, ledger_identity(survey->ledger)->uuid) != 0) {
             memcpy(it->other, partition->mark.text.uuid, UUID_SIZE);

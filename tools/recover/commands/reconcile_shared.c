@@ -354,6 +354,7 @@ static bool choose_offsets(struct survey *survey, bool is_new, size_t *count_out
     for (size_t i = 0; ok && i < inputs->count; i++) {
         struct survey_partition *partition = &inputs->items[i];
 
+        partition->begins_anew = true;
         if (!last_copied) {
             partition->to = partition->mark.offset >= 0 ? partition->mark.offset : partition->began;
         } else if (partition->to < 0 && doubts[i] == NULL) {
@@ -400,12 +401,8 @@ static bool refuse_untold(const struct survey *survey, size_t untold, bool is_do
 }
 
 /* A lost ledger loses nothing here. */
-static bool find_marks(struct survey *survey, struct err *err)
+static bool find_marks(struct survey *survey, bool needs_rest, struct err *err)
 {
-    /* The database's offsets must not move under a member. */
-    bool needs_rest =
-        survey->line.to_last_copied || (survey->line.yes && config_shares_database(survey->config));
-
     if (!survey_open_ledger_if_any(survey, err) ||
         !survey_ask_topics_for(survey, ON_ANY_CLUSTER, err)) {
         return false;
@@ -419,9 +416,12 @@ bool reconcile_shared(struct survey *survey, struct err *err)
 {
     size_t count = 0;
     size_t untold = 0;
+    /* The database's offsets must not move under a member. */
+    const bool needs_rest =
+        survey->line.to_last_copied || (survey->line.yes && config_shares_database(survey->config));
     bool ok;
 
-    if (!find_marks(survey, err)) {
+    if (!find_marks(survey, needs_rest, err)) {
         return false;
     }
     if (config_shares_database(survey->config)) {
@@ -448,54 +448,99 @@ bool reconcile_shared(struct survey *survey, struct err *err)
 
 /* ---- forget ---- */
 
-static bool is_read_on(const void *topic, const struct survey_partition *partition)
+static bool is_of_topic(const void *topic, const struct survey_partition *partition)
 {
-    return strcmp(partition->topic, topic) == 0 && partition->mark.offset > 0 &&
-           partition->mark.ours;
+    return strcmp(partition->topic, topic) == 0;
 }
 
-static bool lacks_offset(const void *topic, const struct survey_partition *partition)
+static bool is_unproved(const void *, const struct survey_partition *partition)
 {
-    return strcmp(partition->topic, topic) == 0 && partition->mark.offset < 0;
+    return survey_judge_input(partition) != MARK_TOPIC_SAME;
 }
 
-bool reconcile_shared_has_begun(struct survey *survey, bool *has_out, struct err *err)
+/* What the group and the outputs say about an input. */
+struct forgetting {
+    bool is_old;    /* the job has read another topic */
+    bool has_begun; /* some offset is of today's, and stays */
+    bool is_unsure; /* one that goes back may be, too */
+};
+
+/* Sets `to` where the offset isn't proved to be of today's topic. */
+static bool forgetting_judge(struct survey *survey, struct forgetting *found, struct err *err)
 {
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    const bool has_copies = !config_stages_batches(survey->config);
     struct last_search it = {.survey = survey};
-    bool ok = find_marks(survey, err);
+    size_t count;
+    bool ok;
 
-    survey_keep(survey, SIDE_INPUTS, is_read_on, survey->line.input);
-    ok = ok && read_copies(&it, err);
-    *has_out = false;
-    for (size_t i = 0; ok && i < it.last.count; i++) {
-        *has_out |= it.last.inputs[i].proof == COPIES_SAME;
+    survey_keep(survey, SIDE_INPUTS, is_of_topic, survey->line.input);
+    count = inputs->count;
+    survey_keep(survey, SIDE_INPUTS, is_unproved, NULL);
+    found->has_begun = inputs->count < count;
+    found->is_unsure = false;
+    ok = (!has_copies || read_copies(&it, err)) &&
+         survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err);
+    for (size_t i = 0; ok && i < inputs->count; i++) {
+        struct survey_partition *input = &inputs->items[i];
+        const struct copied_input *copy = has_copies ? &it.last.inputs[i] : NULL;
+        const bool is_marked_old = survey_judge_input(input) == MARK_TOPIC_OTHER;
+
+        input->begins_anew = true;
+        if (!is_marked_old && has_copies && copy->proof == COPIES_SAME) {
+            input->to = input->mark.ours ? -1 : copy->next;
+            found->has_begun = true;
+            continue;
+        }
+        input->to = input->log[OFFSET_LOG_START];
+        if (is_marked_old || (has_copies && copy->proof == COPIES_OTHER)) {
+            found->is_old = true;
+            continue;
+        }
+        /* Where nothing is proved, the person's word counts. */
+        found->is_old |=
+            input->mark.offset < 0 && (has_copies ? copy->proof == COPIES_UNPROVED
+                                                  : input->input == NULL && inputs->count == count);
+        found->is_unsure |= input->mark.offset > input->to || (!has_copies && input->input == NULL);
     }
     last_search_deinit(&it);
     return ok;
 }
 
-bool reconcile_shared_forget(struct survey *survey, bool *is_old_out, struct err *err)
+bool reconcile_shared_forget(struct survey *survey, bool in_ledger, bool *is_old_out,
+                             struct err *err)
 {
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-    struct last_search it = {.survey = survey};
-    bool ok = find_marks(survey, err);
+    struct forgetting found = {.is_old = in_ledger};
+    size_t count = 0;
 
-    if (ok && survey_partitions(survey, SIDE_INPUTS, survey->line.input) == 0) {
+    if (!find_marks(survey, false, err)) {
+        return false;
+    }
+    if (!in_ledger && survey_partitions(survey, SIDE_INPUTS, survey->line.input) == 0) {
         return err_set(err, ERR_USAGE, 0, "the job reads no topic '%s'", survey->line.input);
     }
-    survey_keep(survey, SIDE_INPUTS, lacks_offset, survey->line.input);
-    ok = ok && read_copies(&it, err) && survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err);
-    *is_old_out = false;
-    for (size_t i = 0; ok && i < inputs->count; i++) {
-        const struct copied_input *copy = &it.last.inputs[i];
-
-        /* Where nothing is proved, the person's word counts. */
-        *is_old_out |= copy->proof == COPIES_OTHER || copy->proof == COPIES_UNPROVED;
-        inputs->items[i].to =
-            copy->proof == COPIES_SAME ? copy->next : inputs->items[i].log[OFFSET_LOG_START];
+    if (!forgetting_judge(survey, &found, err)) {
+        return false;
     }
-    last_search_deinit(&it);
-    return ok &&
-           (!*is_old_out || !survey->line.yes ||
-            (shared_marks_await_rest(survey, err) && write_marks(survey, inputs->count, err)));
+    for (size_t i = 0; found.is_old && i < inputs->count; i++) {
+        count += inputs->items[i].to >= 0;
+    }
+    /* A member may begin with the new topic until it has left the group. */
+    if (count > 0 && survey->line.yes &&
+        (!find_marks(survey, true, err) || !forgetting_judge(survey, &found, err) ||
+         !write_marks(survey, count, err))) {
+        return false;
+    }
+    if (found.is_old && found.has_begun) {
+        answer_add(&survey->answer, "A process has begun with today's topic: its offsets stay.");
+    }
+    if (found.is_old && found.is_unsure) {
+        answer_add(&survey->answer,
+                   "No mark tells which topic the job has read. If it was today's, "
+                   "its records are duplicated.");
+        survey->answer.duplicated.is_unknown = true;
+    }
+    *is_old_out = found.is_old;
+    return true;
 }

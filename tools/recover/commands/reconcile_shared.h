@@ -11,15 +11,10 @@
  * would do without --yes. */
 MUST_CHECK bool reconcile_shared(struct survey *survey, struct err *err);
 
-/* These two are for `forget` in a shared copy. Only the outputs may know which topic was read (I4,
- * this topic's offset). Both ask for the topics again. */
-
-/* *has_out: another member has copied records of today's topic, so the group's offsets must
- * stay. */
-MUST_CHECK bool reconcile_shared_has_begun(struct survey *survey, bool *has_out, struct err *err);
-
-/* *is_old_out: the group lacks offsets, and the last copies aren't of today's topic. With --yes
- * those partitions get their first offset. */
-MUST_CHECK bool reconcile_shared_forget(struct survey *survey, bool *is_old_out, struct err *err);
+/* `forget` in the group (I4, this topic's offset). *is_old_out: the ledger, a mark or the last copies
+ * show another topic, or nothing shows any. With --yes the partitions then get their first offset,
+ * unless theirs is of today's topic. Asks for the topics again. */
+MUST_CHECK bool reconcile_shared_forget(struct survey *survey, bool in_ledger, bool *is_old_out,
+                                        struct err *err);
 
 #endif

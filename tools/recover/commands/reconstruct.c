@@ -156,8 +156,8 @@ static bool ask_all(struct reconstruct *it, struct err *err)
     memcpy(it->uuid, it->is_lost ? found->ledger : ledger_identity(survey->ledger)->uuid,
            UUID_SIZE);
     it->lacks_headers = survey->config->provenance != PROVENANCE_HEADERS;
-    if (!survey_ask_marked(survey, err) || !survey_define(survey, &it->definition, err) ||
-        !take_marks(it, err) ||
+    if (!survey_ask_marked(survey, (struct topics_wanted){0}, err) ||
+        !survey_define(survey, &it->definition, err) || !take_marks(it, err) ||
         (!it->is_lost && !it->lacks_headers &&
          !ledger_ran_without_headers(survey->ledger, &it->lacks_headers, err))) {
         return false;

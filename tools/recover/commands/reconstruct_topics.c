@@ -38,9 +38,10 @@ static bool input_judge(struct reconstruct *it, size_t index)
     const struct copied_input *copy = &it->scan.last.inputs[index];
     const int64_t reached = input->until > input->next ? input->until : input->next;
     const enum mark_topic marked = survey_judge_input(partition);
-    const bool is_known =
-        marked == MARK_TOPIC_SAME ||
-        (partition->input != NULL && !partition->is_other && partition->input->topic_id[0] != '\0');
+    const bool is_known = marked == MARK_TOPIC_SAME ||
+                          (partition->input != NULL && !partition->is_other &&
+                           partition->input->topic_id[0] != '\0' &&
+                           partition->input->next_offset > partition->input->began_offset);
 
     partition->is_other =
         marked == MARK_TOPIC_OTHER || last_copies_have_other_before(copy, reached) ||

@@ -93,6 +93,67 @@ bool shared_marks_write(struct survey *survey, struct err *err)
     return survey_write_marks(survey, &mark, err);
 }
 
+/* ---- R8, an output that lost records ---- */
+
+/* Takes the deleted topics out of the input's mark, and sets `to` if there is one. */
+static void drop_outputs(struct survey *survey, struct survey_partition *input, bool tells)
+{
+    const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
+    struct mark_topics *mark = &input->mark.text.topics;
+
+    input->to = -1;
+    input->begins_anew = survey_judge_input(input) != MARK_TOPIC_OTHER;
+    for (size_t o = 0; o < outputs->count; o++) {
+        const struct topic_info *info = outputs->items[o].info;
+
+        for (size_t i = mark->output_count; info != NULL && i-- > 0;) {
+            if (mark_judge_output(&mark->outputs[i], 1, info->topic, info->topic_id) !=
+                MARK_TOPIC_OTHER) {
+                continue;
+            }
+            mark->outputs[i] = mark->outputs[--mark->output_count];
+            input->to = input->mark.offset;
+            if (tells && input->to > 0) {
+                answer_add(&survey->answer,
+                           "%s was created again. What the job had sent to it for %s[%d] below "
+                           "offset %s is lost.",
+                           info->topic, input->topic, (int)input->partition,
+                           TEXT_NUMBER(input->to));
+            }
+        }
+    }
+}
+
+bool shared_marks_accept_outputs(struct survey *survey, bool tells, struct err *err)
+{
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    struct answer *answer = &survey->answer;
+    bool has_loss = false;
+
+    if (!survey_ask_marked(survey, ON_ANY_CLUSTER, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < inputs->count; i++) {
+        drop_outputs(survey, &inputs->items[i], tells);
+        has_loss |= inputs->items[i].to >= 0;
+        answer_count_add(&answer->lost, tells ? inputs->items[i].to : 0);
+    }
+    if (tells && has_loss) {
+        answer_add(answer, "The job goes on without the records of the deleted output.");
+        answer->lost.is_unknown = true; /* SQL's rows, or those of an input that is gone, too */
+    }
+    if (!has_loss || !survey->line.yes) {
+        return true;
+    }
+    if (!shared_marks_ask_at_rest(survey, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < inputs->count; i++) {
+        drop_outputs(survey, &inputs->items[i], false);
+    }
+    return shared_marks_write(survey, err);
+}
+
 /* ---- skip ---- */
 
 static bool is_skipped(const void *arg, const struct survey_partition *partition)
@@ -122,6 +183,10 @@ static bool check_is_next(struct survey *survey, struct survey_partition *input,
         return err_set(err, ERR_DECISION, 0, "group '%s' has no mark of a shared job at %s[%d]: %s",
                        survey->config->group_id, record->topic, (int)record->partition,
                        advice_command("mend").text);
+    }
+    if (input->is_other) {
+        return err_set(err, ERR_DECISION, 0, "%s isn't the topic that the job has read: %s",
+                       record->topic, advice_command("forget --input %s", record->topic).text);
     }
     if (record->offset < input->mark.offset) {
         return err_set(err, ERR_USAGE, 0,

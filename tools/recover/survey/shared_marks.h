@@ -16,6 +16,10 @@ MUST_CHECK bool shared_marks_ask_at_rest(struct survey *survey, struct err *err)
  * saying goodbye). */
 MUST_CHECK bool shared_marks_write(struct survey *survey, struct err *err);
 
+/* With --yes, the marks no longer name outputs that were deleted and created again, so members go
+ * on. `tells`: the answer gets the loss. Asks for the topics again. */
+MUST_CHECK bool shared_marks_accept_outputs(struct survey *survey, bool tells, struct err *err);
+
 /* skip --record without a ledger: moves the group's offset past the record (G13, up to the bad
  * record). */
 MUST_CHECK bool shared_marks_skip(struct survey *survey, struct err *err);

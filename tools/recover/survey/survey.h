@@ -299,9 +299,10 @@ MUST_CHECK bool survey_ask_members(const struct survey *survey, enum side side, 
 MUST_CHECK bool survey_ask_marks(struct survey *survey, enum group_offsets_reading reading,
                                  struct err *err);
 
-/* survey_ask_topics, and survey_ask_marks for the inputs that the job reads, which it keeps. The
+/* survey_ask_topics_for, and survey_ask_marks for the inputs that the job reads, which it keeps. The
  * outputs also have those that only the marks know, since SQL has named them. */
-MUST_CHECK bool survey_ask_marked(struct survey *survey, struct err *err);
+MUST_CHECK bool survey_ask_marked(struct survey *survey, struct topics_wanted wanted,
+                                  struct err *err);
 
 /* What the marks say about today's topic of an input; and about an output's, where one mark of a
  * deleted topic counts most. */

@@ -288,9 +288,10 @@ static bool marks_name(const struct survey *survey, const char *topic)
     return survey_judge_output(survey, &any) != MARK_TOPIC_UNTOLD;
 }
 
-static bool ask_topics_and_marks(struct survey *survey, struct err *err)
+static bool ask_topics_and_marks(struct survey *survey, struct topics_wanted wanted,
+                                 struct err *err)
 {
-    if (!survey_ask_topics(survey, err)) {
+    if (!survey_ask_topics_for(survey, wanted, err)) {
         return false;
     }
     survey_keep(survey, SIDE_INPUTS, survey_is_read, NULL);
@@ -298,11 +299,11 @@ static bool ask_topics_and_marks(struct survey *survey, struct err *err)
 }
 
 /* A mark has only a hash of each name, so the cluster's topics are tried. */
-bool survey_ask_marked(struct survey *survey, struct err *err)
+bool survey_ask_marked(struct survey *survey, struct topics_wanted wanted, struct err *err)
 {
     const size_t known = survey->marked.count;
     struct strlist all = {0};
-    bool ok = ask_topics_and_marks(survey, err) &&
+    bool ok = ask_topics_and_marks(survey, wanted, err) &&
               (survey->config->pipeline_sql == NULL ||
                topic_metadata_list(survey->admin[SIDE_OUTPUTS], &survey->patience, &all, err));
 
@@ -313,7 +314,7 @@ bool survey_ask_marked(struct survey *survey, struct err *err)
         }
     }
     strlist_deinit(&all);
-    return ok && (survey->marked.count == known || ask_topics_and_marks(survey, err));
+    return ok && (survey->marked.count == known || ask_topics_and_marks(survey, wanted, err));
 }
 
 enum mark_topic survey_judge_input(const struct survey_partition *input)
