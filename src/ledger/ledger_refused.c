@@ -152,7 +152,7 @@ bool ledger_refused_put(struct ledger *ledger, const struct batch *batch,
         ok = refused_insert(ledger, batch->number, &rows[i], outputs + (int64_t)i, wall_ms, err);
     }
     return ok &&
-           (batch->definition.on_bad_record == ON_BAD_RECORD_KEEP ||
+           (count == 0 || rows[0].origin.error_topic[0] == '\0' ||
             outbox_extend(ledger, batch, rows, count, wall_ms, err)) &&
            ledger_run(ledger, err,
                       "UPDATE oncesink_ledger SET total_set_aside = total_set_aside + ?",

@@ -385,7 +385,7 @@ static int set_aside_add(sqlite3_vtab *table, int argc, sqlite3_value **argv,
         return refuse(table, "set_aside: the reason of '%s'[%d] offset %lld is NULL", topic,
                       partition, (long long)offset);
     }
-    if (run->batch->definition.on_bad_record != ON_BAD_RECORD_KEEP &&
+    if (definition_error_topic(&run->batch->definition, 0)[0] != '\0' &&
         !output_check_topic(
             table, "set_aside",
             run->batch->definition.inputs[run->batch->ranges[range].input].error_topic)) {

@@ -6,6 +6,7 @@
 #include "base/strlist.h"
 #include "config/config_inputs.h"
 #include "config/config_tools.h"
+#include "config/config_topics.h"
 #include "job/guards/create.h"
 #include "job/guards/topic_pause.h"
 
@@ -68,6 +69,9 @@ static bool definition_add_inputs(const struct topics *topics, bool all,
                                   struct definition *definition, struct err *err)
 {
     const struct config *config = topics->config;
+    struct err ignored;
+    /* K12, the mode: not even a record that a person skips may get a dead letter. */
+    const bool may_send = config_topics_check_sending(config, &ignored);
 
     for (size_t i = 0; i < config->input_topics.count; i++) {
         const char *topic = config->input_topics.items[i];
@@ -85,7 +89,8 @@ static bool definition_add_inputs(const struct topics *topics, bool all,
         }
         input = &definition->inputs[definition->input_count++];
         input->topic = mem_text(topic);
-        input->error_topic = config_topic_name(config->error_topic, topic);
+        input->error_topic =
+            may_send ? config_topic_name(config->error_topic, topic) : mem_text("");
         memcpy(input->topic_id, info->topic_id, TOPIC_ID_SIZE);
     }
     return true;

@@ -458,7 +458,7 @@ bool database_refused_store(struct database_refused *refused, struct err *err)
     struct storing storing = {.refused = refused, .wall_ms = clock_wall_ms(&job->runtime.clock)};
     struct records reloaded = {0};
     struct batch retried = {0};
-    bool sends = job->active.plan.definition.on_bad_record != ON_BAD_RECORD_KEEP;
+    bool sends = refused->count > 0 && refused->rows[0].origin.error_topic[0] != '\0';
     bool are_found;
     bool ok;
 

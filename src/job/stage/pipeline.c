@@ -356,7 +356,8 @@ bool pipeline_run(const struct config *config, struct ledger *ledger, struct pip
         return false;
     }
     warn_of_framing(run);
-    if (run->batch->definition.on_bad_record != ON_BAD_RECORD_KEEP || batch_run_is_sample(run)) {
+    if (batch_run_is_sample(run) ||
+        (run->aside_count > 0 && definition_error_topic(&run->batch->definition, 0)[0] != '\0')) {
         add_error_records(pipeline, run);
     }
     return true;
