@@ -1,7 +1,8 @@
 """A campaign of accidents that need a person. Each day draws a kind of job, and up to three accidents, at once or in turn.
 
 The operator only pastes printed commands, and takes any of the offered ones. The day must end with a running job, within
-three commands for each accident. It may lose or duplicate no more than was announced before --yes.
+three commands for each accident. It may lose or duplicate no more than the operator has accepted with --yes. Neither a
+warning nor `mend --yes` accepts a loss.
 
 ONCESINK_DAYS=N sets the number of days. A failure names its day, which ONCESINK_SEED=DAY ONCESINK_DAYS=1 plays again.
 ONCESINK_KINDS=REGEX leaves out the days of other kinds of job.
@@ -29,6 +30,9 @@ COMMANDS_MAX = 3    # for each accident
 
 KILLS = ("plan-after-commit", "deliver-middle", "stage-after-commit", "transaction-before-commit",
          "transaction-after-commit", "settle-before-commit")
+MID_BATCH = ("plan-after-commit", "deliver-middle", "stage-before-commit", "transaction-before-offsets",
+             "transaction-before-commit", "database-before-commit", "mark-before", "settle-before-commit")
+RECREATIONS = ("recreate_input", "shrink_input", "recreate_output")
 AT_WORK = ("recreate_input", "shrink_input", "recreate_output", "expire_input", "restore_database",
            "delete_ledger_topic")
 # With ledger.topic, the job needs nobody as long as it has the file or the topic.
@@ -78,6 +82,13 @@ def happen(day, accident, rand):
         day.story.append(f"!! kill at {step}")
         day.send(100)
         day.run(failpoint=f"{step}:kill")
+    elif accident in RECREATIONS and rand.random() < 0.5:
+        step = rand.choice(MID_BATCH)
+        day.story.append(f"!! {accident} at {step}")
+        day.send(100)
+        with day.frozen_at(step):
+            getattr(day, accident)()
+            day.send(rand.choice([0, 20, 400]))
     elif accident in AT_WORK and rand.random() < 0.3:
         day.story.append(f"!! {accident}, while the job runs")
         day.start()

@@ -11,10 +11,12 @@ The records are written and read by the peer, psql and Python's sqlite3, which s
 
 import base64
 import collections
+import contextlib
 import json
 import re
 import shlex
 import shutil
+import signal
 import sqlite3
 import subprocess
 import time
@@ -217,6 +219,23 @@ class Day:
     def run(self, *arguments, **how):
         self.start("--until-end", *arguments, **how)
         return self.finish()
+
+    @contextlib.contextmanager
+    def frozen_at(self, step):
+        """A run, in which the body happens when a process first passes the failpoint. Or after it, if none does."""
+        def is_frozen(service):
+            return "failpoint" in service.log()
+
+        def has_ended():
+            for service in filter(is_frozen, self.services):
+                service.signal(signal.SIGCONT)
+            return not any(service.running() for service in self.services)
+
+        self.start("--until-end", failpoint=f"{step}:stop")
+        await_true("it is there", lambda: any(is_frozen(each) or not each.running() for each in self.services))
+        yield
+        await_true("the run ends", has_ended)
+        self.finish()
 
     def must_run(self, *arguments):
         assert self.run(*arguments) == 0, self.told()

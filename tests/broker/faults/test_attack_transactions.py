@@ -32,7 +32,7 @@ def events(job, kind):
 def marks(job):
     """{TOPIC: {PARTITION: (offset, what follows the incarnation)}}"""
     found = job.topics("group_offsets", group=job.name)
-    return {topic: {int(number): (each["offset"], each["metadata"].split("/", 2)[2])
+    return {topic: {int(number): (each["offset"], each["metadata"].split()[0].split("/", 2)[2])
                     for number, each in partitions.items()} for topic, partitions in found.items()}
 
 

@@ -7,7 +7,7 @@ import time
 
 import pytest
 
-from accidents import Day
+from accidents import Day, Operator
 from proxy import Api, delay
 from recover import copy_of, follow, put_back, recover, refused
 from shared_sql import POD, group_offsets, lose_ledger
@@ -83,14 +83,17 @@ def test_old_copies_do_not_hide_those_of_the_new_topic(new_case):
     copy.finish()
 
 
-def test_a_goodbye_does_not_give_the_old_offset_to_the_new_topic(new_case):
+def test_the_offset_of_a_goodbye_is_not_taken_for_the_new_topic(new_case):
     copy = Copy(new_case, **POD, **{"batch.interval.ms": 600_000})
     copy.service.start()
     copy.service.await_log("this process' now")
     copy.recreate()
     copy.service.terminate()
     assert copy.service.wait() in (0, 77)
-    assert not group_offsets(copy.topics, copy.service)
+    copy.feed("old", 8)
+    lose_ledger(copy.service)
+    copy.refuse_and_forget()
+    copy.finish()
 
 
 def test_a_person_decides_where_no_record_has_the_offset(new_case):
@@ -185,6 +188,18 @@ def test_nor_are_those_that_were_asked_for_during_a_batch(behind_proxy):
     gate.set()
     assert day.finish() == 77 and OTHER in day.warnings, day.told()
     assert max(day.got()) < 15, day.told()
+
+
+def test_a_batch_reads_only_the_topic_of_its_plan(behind_proxy):
+    """The new topic has all offsets of the plan."""
+    day, _, _ = behind_proxy
+    day.send(50)
+    with day.frozen_at("plan-after-commit"):
+        day.recreate_input()
+        day.send(200)
+    assert OTHER in day.warnings and max(day.got()) < 55, day.told()
+    Operator(day).recover()
+    assert day.assert_as_announced()[1] == [] and set(range(55, 255)) <= set(day.got()), day.told()
 
 
 @pytest.mark.parametrize("answer_s", [0, 0.3])

@@ -8,7 +8,7 @@ def test_a_short_mark_tells_how_far_a_batch_in_doubt_has_come(new_job, topics):
     job.feed(6000)
     assert job.service.run(failpoint="transaction-after-commit:kill@2", delay_us=500) == -9, job.service.log_tail()
     marks = topics("group_offsets", group=job.name)
-    [text] = {each["metadata"].rsplit("/", 1)[0] for partitions in marks.values() for each in partitions.values()}
+    [text] = {each["metadata"].split()[0].rsplit("/", 1)[0] for partitions in marks.values() for each in partitions.values()}
     topics("alter_group", group=job.name, metadata=text, offsets={
         topic: {number: each["offset"] for number, each in partitions.items()} for topic, partitions in marks.items()})
     assert job.service.run("--until-end") == 0, job.service.log_tail()

@@ -106,23 +106,18 @@ def test_the_records_of_a_former_member_stop_no_job_whose_group_is_gone(new_day)
         day.services = members
 
 
-@pytest.mark.parametrize("follows_advice", [True, False])
-def test_a_second_forget_with_the_backup_of_a_shared_sql_job_announces_duplicates(new_day, follows_advice):
+def test_a_second_forget_with_the_backup_of_a_shared_sql_job_keeps_the_new_offsets(new_day):
     day = new_day("shared-sql")
     deliver(day, 30)
     day.back_up()
     day.recreate_input()
     day.send(40)
-    forget = ("forget", "--input", day.input)
-    assert "backup" not in do(day, *forget).text
+    do(day, "forget", "--input", day.input)
     day.must_run()
     day.restore_ledger()
-    assert "remove this ledger instead" in day.tool(*forget).text, day.told()
-    if follows_advice:
-        day.lose_ledger()
     day.send(10)
     Operator(day).recover()
-    assert day.assert_as_announced() == ([], [] if follows_advice else list(range(30, 70))), day.told()
+    day.assert_each_once()
 
 
 def outdate(day):
@@ -241,6 +236,29 @@ def test_nor_does_audit_take_the_old_topics_jump_for_the_new_one_in_a_database(n
     reconcile_a_backup_from_before_a_forget(day, 30)
     day.assert_each_once(but=range(20, 40))
     assert "were skipped" not in day.tool("audit").text, day.told()
+
+
+@pytest.mark.parametrize("kind", ["mirror", "transactional", "no-headers", "transactional-sql"])
+def test_mend_accepts_no_loss_of_a_recreated_output(new_day, kind):
+    day = new_day(kind)
+    deliver(day, 40)
+    day.recreate_output()
+    day.lose_ledger()
+    left = day.tool("mend", "--yes")
+    assert left.code == 77 and "up to 40 records are lost" in left.text and "done: " not in left.text, day.told()
+
+
+@pytest.mark.parametrize("kind", ["shared-mirror", "shared-sql"])
+def test_pods_stop_at_a_recreated_output_until_a_person_accepts_its_range(new_day, kind):
+    day = new_day(kind, volumes=False)
+    deliver(day, 40)
+    day.recreate_output()
+    day.send(10)
+    assert day.run() == 77 and "has lost records" in day.warnings and not day.got(), day.told()
+    assert day.tool("mend", "--yes").code == 77, day.told()
+    assert f"{day.input}[1] below offset 20 is lost" in do(day, "accept-loss").text, day.told()
+    day.must_run()
+    day.assert_each_once(but=range(40))
 
 
 def test_mend_replaces_the_empty_ledger_that_a_refused_start_has_left(new_day):

@@ -1,9 +1,10 @@
 """A job commits its marks just after its input was recreated, and then its ledger is lost (I4, this topic's offset).
 
-The marks have the old topic's offsets. If reconcile or rebuild believes one, the job skips the new topic's records.
+The marks have the old topic's offsets. Who believes one skips the new topic's records. Marks of 0.8 have no topic id.
 """
 
 import os
+import re
 import signal
 
 import pytest
@@ -13,7 +14,7 @@ from kafka import Kafka
 from shared_sql import group_offsets
 from trouble import await_true
 
-DOUBT = "Nothing proves that the group's offsets are of today's"
+DOUBT = "No mark has the input's topic id"
 HARMS = {"restore_ledger": "reconcile", "lose_ledger": "rebuild"}
 
 
@@ -21,8 +22,8 @@ HARMS = {"restore_ledger": "reconcile", "lose_ledger": "rebuild"}
 def new_day(topics, tmp_path, name):
     days = []
 
-    def make(kind, partitions=3, is_saved=True):
-        day = Day(topics, None, tmp_path, name, kind, partitions=partitions, settings={"on.bad.record": "set-aside"})
+    def make(kind, partitions=3, is_saved=True, **how):
+        day = Day(topics, None, tmp_path, name, kind, partitions=partitions, settings={"on.bad.record": "set-aside"}, **how)
         days.append(day)
         day.send(30)
         day.must_run()
@@ -45,6 +46,13 @@ def recreate_before_the_marks(day):
     day.service.signal(signal.SIGCONT)
     day.finish()
     await_true("the marks are there", lambda: len(group_offsets(day.topics, day.service)) == day.partitions)
+
+
+def drop_ids(day):
+    """The marks become those of 0.8."""
+    for partition, mark in day.topics("group_offsets", group=day.name)[day.input].items():
+        day.topics("alter_group", group=day.name, metadata=mark["metadata"].split()[0],
+                   offsets={day.input: {partition: mark["offset"]}})
 
 
 def harm_and_mend(day, harm):
@@ -82,26 +90,41 @@ def test_nor_do_the_copies_in_several_output_partitions(new_day, harm):
 
 
 @pytest.mark.parametrize("harm", HARMS)
-def test_one_partition_tells_for_another_whose_copies_have_expired(new_day, harm):
-    day = new_day("transactional")
+@pytest.mark.parametrize("count", [9, 200], ids=["shorter", "longer"])
+@pytest.mark.parametrize("kind", ["no-headers", "transactional-sql"])
+def test_without_copies_the_marks_tell(new_day, kind, count, harm):
+    day = new_day(kind)
     day.send(30)
     recreate_before_the_marks(day)
-    day.aged = {n for n in day.got_at_last() if n % day.partitions == 0}
-    day.topics("delete_records", before={day.output: {0: -1}})
+    day.send(count)
+    getattr(day, harm)()
+    assert f"forget --input {day.input}" in Operator(day).recover().done, day.told()
+    day.assert_each_once()
+
+
+@pytest.mark.parametrize("habit", ["mend", "log"])
+@pytest.mark.parametrize("kind", ["shared-mirror", "shared-sql"])
+def test_and_so_they_do_for_pods(new_day, kind, habit):
+    day = new_day(kind, volumes=False)
+    day.send(30)
+    recreate_before_the_marks(day)
     day.send(200)
-    harm_and_mend(day, harm)
-    Operator(day).recover()
+    assert Operator(day, habit=habit).recover().done == [f"forget --input {day.input}"], day.told()
+    assert "still the topic" in day.tool("forget", "--input", day.input, "--yes").text, day.told()
+    day.must_run()
     day.assert_each_once()
 
 
-def test_without_headers_a_shorter_log_tells(new_day):
-    day = new_day("no-headers")
+@pytest.mark.parametrize("kind", ["mirror", "transactional-sql", "shared-mirror", "shared-sql"])
+def test_marks_without_ids_are_taken_over_and_get_them(new_day, kind):
+    day = new_day(kind, volumes=not kind.startswith("shared"))
+    drop_ids(day)
     day.send(30)
-    recreate_before_the_marks(day)
-    day.send(9)
-    harm_and_mend(day, "restore_ledger")
-    Operator(day).recover()
+    day.must_run()
+    assert not day.warnings
     day.assert_each_once()
+    marks = day.topics("group_offsets", group=day.name)[day.input].values()
+    assert all(re.search(r" in=\S{22} out=[0-9a-f]{16}$", each["metadata"]) for each in marks), marks
 
 
 @pytest.mark.parametrize("has_marks", [True, False])
@@ -128,11 +151,15 @@ def test_nor_does_a_gap_at_the_offset_of_a_lower_copy(new_day, gap, has_marks):
 
 
 @pytest.mark.parametrize("harm, count", [("restore_ledger", 200), ("lose_ledger", 9), ("lose_ledger", 200)])
-def test_where_nothing_tells_the_warning_has_the_rewind(new_day, harm, count):
+def test_where_nothing_tells_a_person_decides(new_day, harm, count):
     day = new_day("no-headers")
     day.send(30)
     recreate_before_the_marks(day)
+    drop_ids(day)
     day.send(count)
+    getattr(day, harm)()
+    left = day.tool("mend", "--yes")
+    assert left.code == 77 and "done: " not in left.text, day.told()
     warned = harm_and_mend(day, harm)
     assert DOUBT in warned, day.told()
     assert day.call(f"{COMMAND.search(warned)[0]} --yes").code == 0, day.told()
@@ -158,22 +185,7 @@ def test_the_marks_after_a_forget_are_of_the_new_topic(new_day, kind, count, har
     day.assert_each_once()
 
 
-def test_rebuild_warns_of_the_marks_of_sql(new_day):
-    day = new_day("transactional-sql")
-    day.send(30)
-    recreate_before_the_marks(day)
-    day.send(9)
-    day.lose_ledger()
-    assert "was recreated or truncated" in day.tool("rebuild", "--yes").complaint, day.told()
-    day.send(200)
-    warned = day.tool("mend", "--yes").complaint
-    assert DOUBT in warned, day.told()
-    assert day.call(f"{COMMAND.search(warned)[0]} --yes").code == 0, day.told()
-    day.must_run()
-    day.assert_each_once()
-
-
-def test_the_warning_does_not_keep_mend_from_its_work(new_day):
+def test_a_mark_counts_more_than_the_last_copies(new_day):
     """The job has skipped all of the new topic, so its last copies are of the old one."""
     day = new_day("transactional", partitions=1)
     day.recreate_input()
@@ -183,7 +195,7 @@ def test_the_warning_does_not_keep_mend_from_its_work(new_day):
     day.must_run()
     day.lose_ledger()
     done = day.tool("mend", "--yes")
-    assert done.code == 0 and DOUBT in done.complaint, day.told()
+    assert done.code == 0 and not done.complaint, day.told()
     day.send(5)
     day.must_run()
     assert sorted(day.got_at_last()) == [*range(30), *range(130, 135)]
@@ -234,7 +246,7 @@ def test_but_not_those_that_show_its_ledger_as_stale(new_day):
 
 
 @pytest.mark.parametrize("kind", ["mirror", "no-headers"])
-def test_forget_says_that_it_leaves_them_and_how_to_skip_nothing(new_day, kind):
+def test_a_forget_with_a_stale_ledger_does_not_make_them_the_new_topics(new_day, kind):
     day = new_day(kind, is_saved=False)
     harm_and_mend(day, "lose_ledger")
     day.back_up()
@@ -244,11 +256,8 @@ def test_forget_says_that_it_leaves_them_and_how_to_skip_nothing(new_day, kind):
     recreate_before_the_marks(day)
     day.send(200)
     day.restore_ledger()
-    done = day.tool("forget", "--input", day.input, "--yes")
-    assert done.code == 0 and "restore this backup again, and run reconcile before forget" in done.text, day.told()
-    warned = harm_and_mend(day, "restore_ledger")
-    assert day.call(f"{COMMAND.search(warned)[0]} --yes").code == 0, day.told()
-    day.must_run()
+    assert day.tool("forget", "--input", day.input, "--yes").code == 0, day.told()
+    Operator(day).recover()
     day.assert_each_once()
 
 

@@ -54,7 +54,7 @@ def test_the_mark_in_the_group_says_where_the_job_is(new_job, topics):
     for topic, count in job.inputs.items():
         for partition in map(str, range(count)):
             assert marks[topic][partition]["offset"] == ends[topic][partition]["high"]
-            assert marks[topic][partition]["metadata"].split("/")[-3:] == ["1", "1", "0"]
+            assert marks[topic][partition]["metadata"].split()[0].split("/")[-3:] == ["1", "1", "0"]
 
 
 def test_empty_partitions_and_an_empty_topic_are_nothing_special(new_job):
