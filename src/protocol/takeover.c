@@ -17,19 +17,22 @@ enum takeover_answer takeover_judge(const struct verdict_self *self, bool by_tra
                                     const struct takeover_offset *place)
 {
     const struct mark_text *text = &place->text;
-    bool is_other = place->ours && strcmp(text->uuid, self->uuid) != 0;
 
-    if (place->offset < 0 || (is_other && verdict_mark_says_nothing(text))) {
+    if (place->offset < 0) {
         return TAKEOVER_UNTOLD;
     }
-    if (is_other) {
+    switch (place->ours ? verdict_on_mark(self, text, place->incarnation_known) : MARK_FINE) {
+    case MARK_OTHER_LEDGER:
         return TAKEOVER_OTHER_LEDGER;
-    }
-    if (place->ours && text->batch > self->settled && text->batch != self->in_doubt) {
+    case MARK_AHEAD:
         return TAKEOVER_AHEAD;
-    }
-    if (place->ours && !place->incarnation_known) {
+    case MARK_COPY:
         return TAKEOVER_COPY;
+    case MARK_FINE:
+        break;
+    }
+    if (place->ours && strcmp(text->uuid, self->uuid) != 0) {
+        return TAKEOVER_UNTOLD; /* that ledger has delivered nothing */
     }
     if (!by_transaction) {
         return TAKEOVER_LEDGER;

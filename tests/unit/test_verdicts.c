@@ -86,65 +86,93 @@ static void a_record_without_provenance_is_a_strangers(void **unused)
 
 /* ---- the mark ---- */
 
+static struct mark_text mark_of(const char *uuid, int64_t batch)
+{
+    struct mark_text mark = {.batch = batch};
+
+    strncpy(mark.uuid, uuid, sizeof(mark.uuid) - 1);
+    return mark;
+}
+
 static void each_row_of_the_table_of_marks(void **unused)
 {
     static const struct {
-        bool present, all_ours, any_ours;
         const char *uuid;
         int64_t batch, settled, in_doubt;
-        bool known;
+        bool by_mark, known;
         enum mark_verdict verdict;
     } ROWS[] = {
-        {true, true, true, UUID, 4, 4, 0, true, MARK_FINE},
-        {true, true, true, UUID, 4, 4, 5, true, MARK_FINE},
-        {true, true, true, UUID, 3, 4, 0, true, MARK_BEHIND},
-        {true, true, true, UUID, 3, 4, 5, true, MARK_BEHIND},
-        {false, true, false, NULL, 0, 4, 0, false, MARK_BEHIND},
-        {false, true, false, NULL, 0, 0, 0, false, MARK_BEHIND},
-        {true, true, true, UUID, 5, 4, 0, true, MARK_AHEAD},
-        /* Mark N is sent after N is settled: N in doubt with its mark there is a ledger that lost
-         * its tail. */
-        {true, true, true, UUID, 5, 4, 5, true, MARK_AHEAD},
-        {true, true, true, UUID, 4, 4, 0, false, MARK_COPY},
-        {true, true, true, UUID, 3, 4, 5, false, MARK_COPY},
-        {true, true, true, UUID, 6, 4, 5, false, MARK_AHEAD},
-        {true, true, true, OTHER_UUID, 1, 4, 0, false, MARK_OTHER_LEDGER},
-        {true, true, true, OTHER_UUID, 9, 0, 0, false, MARK_OTHER_LEDGER},
-        {true, false, false, NULL, 0, 4, 0, false, MARK_FOREIGN_TEXT},
-        {true, false, false, NULL, 0, 0, 0, false, MARK_FOREIGN_TEXT},
-        {true, false, true, UUID, 4, 4, 0, true, MARK_FOREIGN_TEXT},
-        {true, false, true, UUID, 5, 4, 0, true, MARK_AHEAD},
-        {true, false, true, OTHER_UUID, 5, 4, 0, true, MARK_OTHER_LEDGER},
+        {UUID, 4, 4, 0, false, true, MARK_FINE},
+        {UUID, 4, 4, 5, false, true, MARK_FINE},
+        {UUID, 3, 4, 0, false, true, MARK_FINE},
+        {UUID, 5, 4, 0, false, true, MARK_AHEAD},
+        /* An idempotent mark is sent after its batch is settled: this ledger has lost its tail. */
+        {UUID, 5, 4, 5, false, true, MARK_AHEAD},
+        {UUID, 5, 4, 5, true, true, MARK_FINE},
+        {UUID, 5, 4, 5, true, false, MARK_COPY},
+        {UUID, 6, 4, 5, true, true, MARK_AHEAD},
+        {UUID, 4, 4, 0, false, false, MARK_COPY},
+        {UUID, 3, 4, 5, false, false, MARK_COPY},
+        {UUID, 6, 4, 5, false, false, MARK_AHEAD},
+        {OTHER_UUID, 1, 4, 0, false, false, MARK_OTHER_LEDGER},
+        {OTHER_UUID, 9, 0, 0, false, false, MARK_OTHER_LEDGER},
+        {OTHER_UUID, MARK_BATCH_NONE, 4, 0, false, false, MARK_FINE},
     };
 
     (void)unused;
     for (size_t i = 0; i < sizeof(ROWS) / sizeof(ROWS[0]); i++) {
         struct verdict_self self = self_of(ROWS[i].settled, ROWS[i].in_doubt);
-        struct mark_found mark = {
-            .present = ROWS[i].present,
-            .all_ours = ROWS[i].all_ours,
-            .any_ours = ROWS[i].any_ours,
-            .incarnation_known = ROWS[i].known,
-            .text = {.batch = ROWS[i].batch},
-        };
+        struct mark_text mark = mark_of(ROWS[i].uuid, ROWS[i].batch);
 
-        if (ROWS[i].uuid != NULL) {
-            strncpy(mark.text.uuid, ROWS[i].uuid, sizeof(mark.text.uuid) - 1);
-        }
-        assert_int_equal(verdict_on_mark(&self, &mark), ROWS[i].verdict);
+        self.by_mark = ROWS[i].by_mark;
+        assert_int_equal(verdict_on_mark(&self, &mark, ROWS[i].known), ROWS[i].verdict);
     }
 }
 
 static void a_new_ledgers_mark_counts_if_that_shares_the_job(void **unused)
 {
     struct verdict_self self = self_of(4, 0);
-    struct mark_found mark = {
-        .present = true, .all_ours = true, .any_ours = true, .text = {.uuid = OTHER_UUID}};
+    struct mark_text mark = mark_of(OTHER_UUID, MARK_BATCH_NONE);
 
     (void)unused;
-    assert_int_equal(verdict_on_mark(&self, &mark), MARK_BEHIND);
-    mark.text.hold = MARK_HELD;
-    assert_int_equal(verdict_on_mark(&self, &mark), MARK_OTHER_LEDGER);
+    mark.hold = MARK_HELD;
+    assert_int_equal(verdict_on_mark(&self, &mark, false), MARK_OTHER_LEDGER);
+}
+
+static void another_ledgers_mark_decides_or_else_the_newest_in_any_order(void **unused)
+{
+    static const struct {
+        struct {
+            const char *uuid;
+            int64_t batch;
+            bool known;
+        } decides, beside;
+        enum mark_verdict verdict;
+    } ROWS[] = {
+        {{UUID, 4, true}, {UUID, 2, false}, MARK_FINE},
+        {{UUID, 4, false}, {UUID, 4, true}, MARK_COPY},
+        {{UUID, 5, true}, {UUID, 4, false}, MARK_AHEAD},
+        {{OTHER_UUID, 1, false}, {UUID, 9, true}, MARK_OTHER_LEDGER},
+        /* The first mark of another ledger hides nothing. */
+        {{UUID, 5, true}, {OTHER_UUID, MARK_BATCH_NONE, false}, MARK_AHEAD},
+    };
+    const struct verdict_self self = self_of(4, 0);
+
+    (void)unused;
+    for (size_t i = 0; i < sizeof(ROWS) / sizeof(ROWS[0]); i++) {
+        const struct mark_text decides = mark_of(ROWS[i].decides.uuid, ROWS[i].decides.batch);
+        const struct mark_text beside = mark_of(ROWS[i].beside.uuid, ROWS[i].beside.batch);
+        struct mark_found found[2] = {0};
+
+        verdict_add_mark(&self, &decides, ROWS[i].decides.known, &found[0]);
+        verdict_add_mark(&self, &beside, ROWS[i].beside.known, &found[0]);
+        verdict_add_mark(&self, &beside, ROWS[i].beside.known, &found[1]);
+        verdict_add_mark(&self, &decides, ROWS[i].decides.known, &found[1]);
+        for (size_t order = 0; order < 2; order++) {
+            assert_int_equal(found[order].verdict, ROWS[i].verdict);
+            assert_int_equal(found[order].text.batch, decides.batch);
+        }
+    }
 }
 
 static void only_a_lone_process_commits_a_part_of_its_batch(void **unused)
@@ -243,6 +271,7 @@ int main(void)
         cmocka_unit_test(a_record_without_provenance_is_a_strangers),
         cmocka_unit_test(each_row_of_the_table_of_marks),
         cmocka_unit_test(a_new_ledgers_mark_counts_if_that_shares_the_job),
+        cmocka_unit_test(another_ledgers_mark_decides_or_else_the_newest_in_any_order),
         cmocka_unit_test(only_a_lone_process_commits_a_part_of_its_batch),
         cmocka_unit_test(a_fourth_fencing_within_ten_minutes_is_too_many),
         cmocka_unit_test(each_row_of_the_table_of_outputs),

@@ -28,6 +28,7 @@
 #include "base/mem.h"
 #include "base/wait.h"
 #include "job/core/delivery_producer.h"
+#include "job/core/earlier_run.h"
 #include "job/core/inherited_id.h"
 #include "job/core/keeper.h"
 #include "job/core/late_writes.h"
@@ -226,6 +227,36 @@ static bool connect_reader(struct recovery *recovery, struct err *err)
     return true;
 }
 
+/* O4, the missing mark. No start can check a topic that only the SQL's rows name. `is_read`: the
+ * scan has read the outputs' last offsets. */
+static bool check_named_topics(const struct output_scan *scan, bool is_read, struct err *err)
+{
+    const struct recovery *recovery = scan->recovery;
+    const struct topics *topics = recovery->topics;
+    const struct patience patience = loop_patience(&recovery->runtime->loop, -1);
+    struct earlier_run run = {.runtime = recovery->runtime,
+                              .metadata = &topics->metadata,
+                              .patience = &patience,
+                              .skips_tail = is_read};
+    struct strlist named = {0};
+    bool ok;
+
+    if (recovery->pipeline == NULL || topics->keeper->shares_inputs) {
+        return true;
+    }
+    for (size_t i = 0; i < scan->count; i++) {
+        const struct range_span *span = &scan->spans[i];
+
+        if (topics->outputs.items[scan->outputs[i]].stored <= 0 && span->until > 0 &&
+            definition_find_output(&topics->definition, span->topic) >= 0) {
+            strlist_add_once(&named, mem_text(span->topic));
+        }
+    }
+    ok = earlier_run_check_named(&run, &named, err);
+    strlist_deinit(&named);
+    return ok;
+}
+
 bool recovery_look(struct recovery *recovery, struct err *err)
 {
     bool in_doubt = recovery->active->phase == PHASE_IN_DOUBT;
@@ -246,6 +277,7 @@ bool recovery_look(struct recovery *recovery, struct err *err)
         ok = output_scan_read(&scan, err) &&
              (!in_doubt || inherit_or_wait(&scan, recovery->runtime->began_ms, err));
     }
+    ok = ok && (in_doubt || check_named_topics(&scan, !is_told, err));
     if (ok && scan.count > 0) {
         after_look(&scan, in_doubt);
     }

@@ -63,41 +63,6 @@ void output_scan_add(struct output_scan *scan, size_t output, int64_t from, int6
 
 /* ---- what a record found means ---- */
 
-bool output_scan_refuse(const struct recovery *recovery, enum found found,
-                        const struct provenance *provenance, const struct range_span *span,
-                        int64_t offset, struct err *err)
-{
-    const struct config *config = recovery->runtime->config;
-    const bool has_tables = ownership_has_tables(config);
-    char where[TOPIC_NAME_MAX + 64];
-
-    snprintf(where, sizeof(where), "'%s'[%d] offset %" PRId64, span->topic, (int)span->partition,
-             offset);
-    if (found == FOUND_OTHER_LEDGER) {
-        return err_set(
-            err, ERR_DECISION, 0,
-            "%s was written by this job's name '%s' with another ledger (%s…, ours is "
-            "%.12s…): %s %s",
-            where, config->job_name, provenance->ledger, recovery->runtime->identity->uuid,
-            ownership_use_that(config, has_tables).text, ownership_command(has_tables).text);
-    }
-    if (found == FOUND_AHEAD) {
-        return err_set(err, ERR_DECISION, 0,
-                       "the ledger is stale: it has settled batch %" PRId64
-                       ", but %s belongs to batch %" PRId64
-                       " of it (an older copy, a restored backup, or a lost tail): start with the "
-                       "newest ledger, or bring this one up to date: %s",
-                       recovery->runtime->identity->settled, where, provenance->batch,
-                       advice_command("reconcile").text);
-    }
-    return err_set(err, ERR_DECISION, 0,
-                   "a copy of this ledger has run: %s is of batch %" PRId64
-                   ", written by start %s, which this ledger doesn't know: keep one of the two, "
-                   "and let it learn of the other: %s",
-                   where, provenance->batch, provenance->incarnation,
-                   advice_command("reconcile").text);
-}
-
 /* The batch's range that a record came from; false when it is none of them. */
 static bool range_of(const struct batch *batch, const struct provenance *provenance,
                      size_t *range_out)
@@ -339,10 +304,10 @@ static bool on_found(void *arg, size_t span_index, const rd_kafka_message_t *mes
             seen->has_others = true;
             return true;
         }
-        return output_scan_refuse(scan->recovery, found, &provenance, span, message->offset, err);
+        return ownership_refuse_record(runtime, found, &provenance, span, message->offset, err);
     case FOUND_AHEAD:
     case FOUND_COPY:
-        return output_scan_refuse(scan->recovery, found, &provenance, span, message->offset, err);
+        return ownership_refuse_record(runtime, found, &provenance, span, message->offset, err);
     }
     return false;
 }

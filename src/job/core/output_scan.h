@@ -76,10 +76,4 @@ MUST_CHECK bool output_scan_check_compaction(const struct output_scan *scan, str
  * of it or another one has written. */
 MUST_CHECK bool output_scan_read(struct output_scan *scan, struct err *err);
 
-/* ERR_DECISION for a record that is FOUND_OTHER_LEDGER, FOUND_AHEAD or FOUND_COPY.
- * Returns false. */
-bool output_scan_refuse(const struct recovery *recovery, enum found found,
-                        const struct provenance *provenance, const struct range_span *span,
-                        int64_t offset, struct err *err);
-
 #endif

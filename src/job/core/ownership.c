@@ -4,8 +4,7 @@
  * mark), so what is pending in a transaction isn't waited for. In transactional mode resume.c reads
  * once more, after its producer has fenced all others, and that reading decides.
  *
- * The offsets of every input partition are read; of the marks among them one counts: another
- * ledger's before ours, then the highest batch. What is concluded is verdict_on_mark's. A mark that
+ * The offsets of every input partition are read, and protocol/verdicts.c judges them. A mark that
  * is behind or gone is no reason to stop in idempotent mode: SQLite is the authority, and the mark
  * is written again. */
 #include "job/core/ownership.h"
@@ -14,6 +13,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "job/core/earlier_run.h"
 #include "job/core/keeper.h"
 #include "job/database/database.h"
 #include "job/sharing/members.h"
@@ -27,31 +27,20 @@
 
 enum { GROUP_WAIT_MS = 1000 };
 
-static void mark_sum_up(const struct recovery *recovery, const struct group_offset *items,
-                        size_t count, struct mark_found *found_out)
+bool ownership_add_mark(const struct runtime *runtime, const struct group_offset *item,
+                        struct mark_found *found, struct err *err)
 {
-    *found_out = (struct mark_found){.all_ours = true};
-    for (size_t i = 0; i < count; i++) {
-        bool other =
-            items[i].ours && strcmp(items[i].text.uuid, recovery->runtime->identity->uuid) != 0;
-        bool other_before = found_out->any_ours &&
-                            strcmp(found_out->text.uuid, recovery->runtime->identity->uuid) != 0;
+    const struct verdict_self self = runtime_self(runtime);
+    bool is_known = false;
 
-        if (items[i].offset < 0) {
-            continue;
-        }
-        found_out->present = true;
-        if (!items[i].ours) {
-            found_out->all_ours = false;
-            continue;
-        }
-        /* Another ledger's mark counts before ours. Among equals, the highest batch does. */
-        if (!found_out->any_ours || (other && !other_before) ||
-            (other == other_before && items[i].text.batch > found_out->text.batch)) {
-            found_out->text = items[i].text;
-        }
-        found_out->any_ours = true;
+    if (item->offset < 0 || !item->ours) {
+        return true;
     }
+    if (runtime->ledger != NULL && !runtime_knows_mark(runtime, &item->text, &is_known, err)) {
+        return false;
+    }
+    verdict_add_mark(&self, &item->text, is_known, found);
+    return true;
 }
 
 bool ownership_has_tables(const struct config *config)
@@ -99,46 +88,83 @@ static bool refuse_same_line(const struct runtime *runtime, struct err *err)
     return false;
 }
 
-bool ownership_refuse(const struct recovery *recovery, enum mark_verdict verdict,
+/* `where`: the words before "batch 7". */
+static bool refuse_newer(const struct runtime *runtime, bool is_ahead, const char *where,
+                         int64_t batch, const char *incarnation, struct err *err)
+{
+    if (is_ahead) {
+        return err_set(err, ERR_DECISION, 0,
+                       "the ledger is stale: it has settled batch %" PRId64
+                       ", but %s batch %" PRId64
+                       " (an older copy, a restored backup, or a lost tail): start with the newest "
+                       "ledger, or bring this one up to date: %s",
+                       runtime->identity->settled, where, batch, advice_command("reconcile").text);
+    }
+    return err_set(err, ERR_DECISION, 0,
+                   "a copy of this ledger has run: %s batch %" PRId64
+                   ", written by start %s, which this ledger doesn't know: keep one of the two, "
+                   "and let it learn of the other: %s",
+                   where, batch, incarnation, advice_command("reconcile").text);
+}
+
+bool ownership_refuse(const struct runtime *runtime, enum mark_verdict verdict,
                       const struct mark_text *mark, struct err *err)
 {
-    const struct config *config = recovery->runtime->config;
+    const struct config *config = runtime->config;
     const char *group = config->group_id;
-    const bool has_tables = ownership_has_tables(config);
+    bool has_tables;
 
-    if (verdict == MARK_OTHER_LEDGER && mark->hold != MARK_ALONE) {
+    if (verdict != MARK_OTHER_LEDGER) {
+        char where[ERR_TEXT_MAX];
+
+        snprintf(where, sizeof(where), "group '%s' carries its mark of", group);
+        return refuse_newer(runtime, verdict == MARK_AHEAD, where, mark->batch, mark->incarnation,
+                            err);
+    }
+    if (mark->hold != MARK_ALONE) {
         return err_set(err, ERR_DECISION, 0,
                        "several processes share this job (group '%s' carries the mark of ledger "
                        "%s): set group.share = true here, too. How one goes on alone: "
                        "oncesink-sharing(7)",
                        group, mark->uuid);
     }
-    if (verdict == MARK_OTHER_LEDGER && config->flags != NULL && has_tables) {
-        return refuse_same_line(recovery->runtime, err);
-    }
-    if (verdict == MARK_OTHER_LEDGER) {
-        return err_set(err, ERR_DECISION, 0,
-                       "group '%s' carries the mark of another ledger (%s, batch %" PRId64
-                       "; ours is %s%s): %s %s",
-                       group, mark->uuid, mark->batch, recovery->runtime->identity->uuid,
-                       recovery->runtime->identity->settled == 0 ? ", which is new" : "",
+    has_tables = ownership_has_tables(config);
+    if (runtime->ledger == NULL) {
+        return err_set(err, ERR_DECISION, 0, "the job has run with another ledger: %s %s",
                        ownership_use_that(config, has_tables).text,
                        ownership_command(has_tables).text);
     }
-    if (verdict == MARK_AHEAD) {
-        return err_set(err, ERR_DECISION, 0,
-                       "the ledger is stale: it has settled batch %" PRId64
-                       ", but group '%s' carries its mark of batch %" PRId64
-                       " (an older copy, a restored backup, or a lost tail): start with the newest "
-                       "ledger, or bring this one up to date: %s",
-                       recovery->runtime->identity->settled, group, mark->batch,
-                       advice_command("reconcile").text);
+    if (config->flags != NULL && has_tables) {
+        return refuse_same_line(runtime, err);
     }
     return err_set(err, ERR_DECISION, 0,
-                   "a copy of this ledger has run: group '%s' carries the mark of batch %" PRId64
-                   " written by start %s, which this ledger doesn't know: keep one of the two, and "
-                   "let it learn of the other: %s",
-                   group, mark->batch, mark->incarnation, advice_command("reconcile").text);
+                   "group '%s' carries the mark of another ledger (%s, batch %" PRId64
+                   "; ours is %s%s): %s %s",
+                   group, mark->uuid, mark->batch, runtime->identity->uuid,
+                   runtime->identity->settled == 0 ? ", which is new" : "",
+                   ownership_use_that(config, has_tables).text, ownership_command(has_tables).text);
+}
+
+bool ownership_refuse_record(const struct runtime *runtime, enum found found,
+                             const struct provenance *provenance, const struct range_span *span,
+                             int64_t offset, struct err *err)
+{
+    const struct config *config = runtime->config;
+    char where[TOPIC_NAME_MAX + 64];
+    bool has_tables;
+
+    snprintf(where, sizeof(where), "'%s'[%d] offset %" PRId64 "%s", span->topic,
+             (int)span->partition, offset, found == FOUND_OTHER_LEDGER ? "" : " belongs to its");
+    if (found != FOUND_OTHER_LEDGER) {
+        return refuse_newer(runtime, found == FOUND_AHEAD, where, provenance->batch,
+                            provenance->incarnation, err);
+    }
+    /* Without the lost ledger's marks, nothing tells `rebuild` how far SQL has read. */
+    has_tables = config_kind(config)->keeps_state && config->database == NULL;
+    return err_set(err, ERR_DECISION, 0,
+                   "%s was written by this job's name '%s' with another ledger (%s…): %s %s", where,
+                   config->job_name, provenance->ledger,
+                   ownership_use_that(config, has_tables).text, ownership_command(has_tables).text);
 }
 
 bool ownership_note_foreign(struct recovery *recovery, struct err *err)
@@ -156,7 +182,8 @@ struct told {
     bool strangers;    /* … and other ledgers' that have delivered something */
     bool transactions; /* some marks were written by transactions, */
     bool others;       /* … and some weren't, or are of another ledger */
-    bool missing;      /* some partitions have none */
+    bool missing;      /* some partitions have none, */
+    bool foreign;      /* … but an offset */
 };
 
 static struct told look_at_marks(const struct recovery *recovery, const struct group_offset *items,
@@ -170,6 +197,7 @@ static struct told look_at_marks(const struct recovery *recovery, const struct g
 
         told.missing |= items[i].offset < 0 || !items[i].ours;
         if (items[i].offset >= 0) {
+            told.foreign |= !items[i].ours;
             told.was_member |= ours && text->hold != MARK_ALONE;
             told.strangers |= items[i].ours && !ours && text->batch != MARK_BATCH_NONE;
             told.transactions |= items[i].ours && text->delivery == DELIVERY_TRANSACTIONAL;
@@ -182,44 +210,61 @@ static struct told look_at_marks(const struct recovery *recovery, const struct g
 static bool mark_judge(struct recovery *recovery, const struct group_offset *items, size_t count,
                        struct err *err)
 {
-    struct verdict_self self = runtime_self(recovery->runtime);
+    const struct runtime *runtime = recovery->runtime;
     struct told told = look_at_marks(recovery, items, count);
-    struct mark_found found;
-    enum mark_verdict verdict;
+    struct mark_found found = {0};
 
-    mark_sum_up(recovery, items, count, &found);
-    if (found.any_ours &&
-        !runtime_knows_mark(recovery->runtime, &found.text, &found.incarnation_known, err)) {
-        return false;
+    for (size_t i = 0; i < count; i++) {
+        if (!ownership_add_mark(runtime, &items[i], &found, err)) {
+            return false;
+        }
     }
-    verdict = verdict_on_mark(&self, &found);
     recovery->delivery->mark->is_first = told.transactions || told.missing;
     recovery->delivery->mark->must_be_first = told.transactions;
-    recovery->lacks_marks = !found.any_ours;
-    recovery->is_told = verdict == MARK_FINE && !told.others;
-    switch (verdict) {
-    case MARK_FINE:
-    case MARK_BEHIND:
-        return true;
-    case MARK_FOREIGN_TEXT:
-        if (recovery->topics->inputs.count == 0 &&
-            !start_group_check_foreign(recovery->runtime->config, err)) {
-            return false;
-        }
-        if (!recovery->topics->keeper->reads_outputs) {
-            return true; /* judged once more when nothing is pending: there it stops the job */
-        }
-        return ownership_note_foreign(recovery, err);
-    case MARK_OTHER_LEDGER:
-        if (found.text.hold != MARK_ALONE && !members_take_batch(recovery, err)) {
-            return false;
-        }
-        return ownership_refuse(recovery, verdict, &found.text, err);
-    case MARK_AHEAD:
-    case MARK_COPY:
-        return ownership_refuse(recovery, verdict, &found.text, err);
+    recovery->lacks_marks = !found.has_mark;
+    recovery->is_told =
+        found.has_mark && found.text.batch == runtime->identity->settled && !told.others;
+    if (found.verdict == MARK_OTHER_LEDGER && found.text.hold != MARK_ALONE &&
+        !members_take_batch(recovery, err)) {
+        return false;
     }
-    return false;
+    if (found.verdict != MARK_FINE) {
+        return ownership_refuse(runtime, found.verdict, &found.text, err);
+    }
+    if (!told.foreign) {
+        return true;
+    }
+    if (recovery->topics->inputs.count == 0 && !start_group_check_foreign(runtime->config, err)) {
+        return false;
+    }
+    /* A transactional job judges them once more when nothing is pending, and stops there. */
+    return !recovery->topics->keeper->reads_outputs || ownership_note_foreign(recovery, err);
+}
+
+/* O4, the missing mark. The look at the outputs' ends (output_scan.c) comes too late for
+ * transactional SQL, which names its outputs only after the mark is written again. And it misses
+ * what a lost ledger has sent to a busy output. A batch in doubt names its outputs, and its recovery
+ * reads them. */
+static bool check_earlier_run(struct recovery *recovery, struct err *err)
+{
+    struct runtime *runtime = recovery->runtime;
+    const struct patience patience = loop_patience(&runtime->loop, -1);
+    const bool is_sql = recovery->pipeline != NULL && pipeline_sends(recovery->pipeline);
+    struct earlier_run run = {.runtime = runtime,
+                              .metadata = &recovery->topics->metadata,
+                              .patience = &patience,
+                              .pipeline = recovery->pipeline,
+                              .skips_tail = !is_sql || recovery->topics->keeper->reads_outputs};
+
+    if (is_sql && !earlier_run_note_start(runtime, err)) {
+        return false;
+    }
+    if (!recovery->lacks_marks || recovery->active->phase != PHASE_IDLE ||
+        (run.skips_tail && runtime->identity->batch > 0)) {
+        return true;
+    }
+    topic_sides_step(&recovery->topics->metadata, METADATA_WAIT_MS); /* ids and permissions */
+    return earlier_run_check(&run, err);
 }
 
 static bool was_member(const struct recovery *recovery, const struct group_offset *items,
@@ -321,5 +366,5 @@ bool ownership_check(struct recovery *recovery, struct err *err)
         recovery->has_empty_group = group_has_lost_offsets(recovery->runtime);
     }
     free(items);
-    return ok && database_check_group(recovery->runtime, err);
+    return ok && database_check_group(recovery->runtime, err) && check_earlier_run(recovery, err);
 }

@@ -22,9 +22,19 @@ bool ownership_has_tables(const struct config *config);
 struct advice ownership_use_that(const struct config *config, bool has_tables);
 struct advice ownership_command(bool has_tables);
 
-/* ERR_DECISION in words, for OTHER_LEDGER, AHEAD and COPY. Returns false. */
-bool ownership_refuse(const struct recovery *recovery, enum mark_verdict verdict,
+/* verdict_add_mark for one offset of the group, which may have no mark. `runtime`, here and below,
+ * may be that of runtime_borrow. */
+MUST_CHECK bool ownership_add_mark(const struct runtime *runtime, const struct group_offset *item,
+                                   struct mark_found *found, struct err *err);
+
+/* ERR_DECISION in words, for each verdict but MARK_FINE. Returns false. */
+bool ownership_refuse(const struct runtime *runtime, enum mark_verdict verdict,
                       const struct mark_text *mark, struct err *err);
+
+/* The same for a record that is FOUND_OTHER_LEDGER, FOUND_AHEAD or FOUND_COPY. */
+bool ownership_refuse_record(const struct runtime *runtime, enum found found,
+                             const struct provenance *provenance, const struct range_span *span,
+                             int64_t offset, struct err *err);
 
 /* Offsets that no mark accompanies will be written again: a warning and an event. */
 MUST_CHECK bool ownership_note_foreign(struct recovery *recovery, struct err *err);

@@ -47,6 +47,11 @@ def do(day, *command):
     return done
 
 
+def check(day):
+    """What --check=brokers prints."""
+    return day.call(f"oncesinkd --check=brokers {day.service.file}").text
+
+
 # ── an outdated ledger ──
 
 
@@ -77,8 +82,9 @@ def test_an_output_that_the_sql_no_longer_uses_stops_no_job_whose_group_is_gone(
     if not has_ledger:
         day.lose_ledger()
     day.delete_group()
+    assert "another ledger" not in check(day)
     deliver(day, 10)
-    assert ("has records of another ledger of this job" in day.warnings) != has_ledger
+    assert "another ledger" not in day.warnings
     day.recreate_output()
     day.delete_group()
     deliver(day, 10)

@@ -184,10 +184,6 @@ static bool read_all(struct evidence_scan *scan, enum offset_kind end, struct er
         scan->evidence.outputs[i].lost = from >= 0 ? start > from : start > 0;
         partition->from = from > start ? from : start;
         partition->until = partition->log[end];
-        if (scan->tail > 0 && partition->until - partition->from > scan->tail) {
-            partition->from = partition->until - scan->tail;
-            scan->evidence.outputs[i].lost = true;
-        }
     }
     ok = survey_read_back(scan->survey, SIDE_OUTPUTS,
                           scan->committed ? CLIENT_OUTPUT_COMMITTED : CLIENT_OUTPUT, on_record,

@@ -22,7 +22,6 @@ struct evidence_scan {
     char uuid[UUID_SIZE]; /* or its first 12 digits; "" = take those of the first record */
     bool committed;       /* read committed records only */
     bool reads_once;      /* without the settle wait */
-    int64_t tail;         /* read at most so many offsets of each output; 0 = all */
     int64_t below;        /* begin so far below the ledger's places */
     int64_t enough;       /* without a ledger, reading back ends at a record of this batch or an
                              older one; −1 = never */

@@ -8,9 +8,8 @@
 
 #include "base/advice.h"
 #include "base/mem.h"
-#include "job/core/output_scan.h"
-#include "ledger/ledger_edit.h"
-#include "protocol/verdicts.h"
+#include "job/core/earlier_run.h"
+#include "job/core/ownership.h"
 #include "recover/survey/evidence_scan.h"
 
 #include <stdio.h>
@@ -19,12 +18,6 @@
 enum { OPTIONAL_PATIENCE_MS = 10000 }; /* for what the command can do without */
 
 /* ---- the verdict ---- */
-
-static bool mark_is_ours(const struct survey *survey, const struct group_offset *mark)
-{
-    return mark->ours && mark->offset >= 0 &&
-           strcmp(mark->text.uuid, ledger_identity(survey->ledger)->uuid) == 0;
-}
 
 /* All records that were found of the batch in doubt are within its planned ranges. */
 static bool evidence_fits_plan(const struct survey *survey, const struct evidence *evidence)
@@ -41,47 +34,30 @@ static bool evidence_fits_plan(const struct survey *survey, const struct evidenc
     return true;
 }
 
-static bool is_stale(const struct survey *survey, const struct evidence *evidence, int64_t marked)
-{
-    const struct batch *batch = &survey->batch;
-    int64_t known = ledger_identity(survey->ledger)->batch;
-
-    if (evidence->batch > known || marked > known || survey->database.verdict == ROWS_AHEAD) {
-        return true;
-    }
-    if (!survey->in_doubt) {
-        return false;
-    }
-    /* Another process has settled it; or has planned another batch with its number. */
-    return (marked == known && batch->definition.delivery != DELIVERY_TRANSACTIONAL) ||
-           (!batch->is_staged && evidence->batch == known && !evidence_fits_plan(survey, evidence));
-}
-
 bool outdated_judge(const struct survey *survey, const struct evidence *evidence,
-                    enum outdated_verdict *verdict_out, struct err *err)
+                    enum mark_verdict *verdict_out, struct err *err)
 {
+    const struct runtime runtime = runtime_borrow(survey->config, survey->ledger, survey->admin);
+    const struct verdict_self self = runtime_self(&runtime);
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-    int64_t marked = -1;
+    struct mark_found found = {0};
     bool known = true;
     bool ok = true;
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
-        const struct group_offset *mark = &inputs->items[i].mark;
-
-        if (mark_is_ours(survey, mark)) {
-            marked = mark->text.batch > marked ? mark->text.batch : marked;
-            ok = !known ||
-                 ledger_knows_incarnation(survey->ledger, mark->text.incarnation, &known, err);
-        }
+        ok = ownership_add_mark(&runtime, &inputs->items[i].mark, &found, err);
     }
     for (size_t i = 0; ok && known && i < evidence->start_count; i++) {
         ok = ledger_knows_incarnation(survey->ledger, evidence->starts[i].incarnation, &known, err);
     }
-    if (is_stale(survey, evidence, marked)) {
-        *verdict_out = OUTDATED_STALE;
-    } else {
-        *verdict_out = known ? OUTDATED_NOT : OUTDATED_COPY;
+    *verdict_out = verdict_on_batch(&self, evidence->batch, known);
+    /* Another process may have planned another batch with the number of the one in doubt. */
+    if (survey->database.verdict == ROWS_AHEAD ||
+        (survey->in_doubt && !survey->batch.is_staged && evidence->batch == self.in_doubt &&
+         !evidence_fits_plan(survey, evidence))) {
+        *verdict_out = MARK_AHEAD;
     }
+    *verdict_out = found.verdict > *verdict_out ? found.verdict : *verdict_out;
     return ok;
 }
 
@@ -129,35 +105,33 @@ static bool inquiry_ask_group(struct inquiry *inquiry, struct err *err)
 {
     struct survey *survey = &inquiry->survey;
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-    enum outdated_verdict verdict;
-    char what[ERR_TEXT_MAX];
+    const struct runtime runtime = runtime_borrow(survey->config, survey->ledger, survey->admin);
+    struct outdated *outdated = inquiry->found;
+    struct mark_found found = {0};
 
-    if (!outdated_judge(survey, &(struct evidence){0}, &verdict, err)) {
-        return false;
-    }
     inquiry->has_marks = true;
     for (size_t i = 0; i < inputs->count; i++) {
         const struct group_offset *mark = &inputs->items[i].mark;
-        bool is_ours = mark_is_ours(survey, mark);
+        const bool is_ours = mark->ours && strcmp(mark->text.uuid, runtime.identity->uuid) == 0;
 
+        if (!ownership_add_mark(&runtime, mark, &found, err)) {
+            return false;
+        }
         inquiry->has_marks &= is_ours || inputs->items[i].input == NULL;
         inquiry->has_proof |= is_ours;
-        if (!mark->ours || (!is_ours && verdict_mark_says_nothing(&mark->text))) {
-            continue;
+        if (is_ours || (mark->ours && !verdict_mark_says_nothing(&mark->text))) {
+            inquiry_add_ahead(inquiry, mark->topic, mark->partition, mark->offset);
         }
-        if (mark->text.hold != MARK_ALONE) {
-            inquiry->found->signs = OUTDATED_BY_GROUP;
-            err_set(&inquiry->found->why, ERR_DECISION, 0,
+        if (mark->ours && mark->text.hold != MARK_ALONE) {
+            outdated->signs = OUTDATED_BY_GROUP;
+            err_set(&outdated->why, ERR_DECISION, 0,
                     "several processes have shared this job: set group.share = true here, too. How "
                     "one goes on alone: oncesink-sharing(7)");
         }
-        inquiry->found->is_of_other_ledger |= !is_ours;
-        inquiry_add_ahead(inquiry, mark->topic, mark->partition, mark->offset);
-        if (!is_ours || verdict != OUTDATED_NOT) {
-            snprintf(what, sizeof(what), "group '%s' has a mark at %s[%d]",
-                     survey->config->group_id, mark->topic, (int)mark->partition);
-            inquiry_add_sign(inquiry, OUTDATED_BY_GROUP, what);
-        }
+    }
+    outdated->is_of_other_ledger = found.verdict == MARK_OTHER_LEDGER;
+    if (found.verdict != MARK_FINE) {
+        inquiry_add_sign(inquiry, OUTDATED_BY_GROUP, "the job's group has a mark");
     }
     return true;
 }
@@ -204,17 +178,30 @@ static bool inquiry_ask_outputs(struct inquiry *inquiry, struct err *err)
     struct survey *survey = &inquiry->survey;
     const struct evidence *evidence = &inquiry->scan.evidence;
     struct definition definition = {0};
-    enum outdated_verdict verdict;
+    const struct runtime runtime = runtime_borrow(survey->config, survey->ledger, survey->admin);
+    struct earlier_run run = {.runtime = &runtime,
+                              .metadata = &survey->metadata,
+                              .patience = &survey->patience,
+                              .has_marks = inquiry->has_proof};
+    enum mark_verdict verdict;
     struct err why;
-    bool is_unused;
     bool is_read;
 
-    inquiry->scan = (struct evidence_scan){
-        .survey = survey,
-        .definition = &definition,
-        .committed = survey->config->delivery == DELIVERY_TRANSACTIONAL,
-        .tail = ledger_identity(survey->ledger)->batch == 0 ? TAIL_OFFSETS : 0,
-        .reads_once = true};
+    /* A new ledger has no places. So all is read only if there are duplicates to count. */
+    if (runtime.identity->batch == 0 && inquiry->found->signs == 0 &&
+        earlier_run_check(&run, &why)) {
+        return true;
+    }
+    if (run.is_other_ledger) {
+        inquiry->found->is_of_other_ledger = inquiry->found->is_uncounted = true;
+        inquiry_add_sign(inquiry, OUTDATED_BY_OUTPUTS, "the outputs have records");
+        return true;
+    }
+    inquiry->scan =
+        (struct evidence_scan){.survey = survey,
+                               .definition = &definition,
+                               .committed = survey->config->delivery == DELIVERY_TRANSACTIONAL,
+                               .reads_once = true};
     memcpy(inquiry->scan.uuid, ledger_identity(survey->ledger)->uuid, UUID_SIZE);
     is_read = survey_define(survey, &definition, &why) && evidence_scan_read(&inquiry->scan, &why);
     inquiry->scan.definition = NULL;
@@ -225,18 +212,10 @@ static bool inquiry_ask_outputs(struct inquiry *inquiry, struct err *err)
         }
         return true;
     }
-    if (!outdated_judge(survey, evidence, &verdict, err) ||
-        !ledger_is_unused(survey->ledger, &is_unused, err)) {
+    if (!outdated_judge(survey, evidence, &verdict, err)) {
         return false;
     }
-    /* After restart-from-beginning, a new ledger has taken the outputs over. One whose first start
-     * was refused may know no input, and so lack no mark. */
-    if (inquiry->scan.stranger[0] != '\0' && ledger_identity(survey->ledger)->batch == 0 &&
-        (!inquiry->has_marks || (is_unused && survey->inputs.count == 0))) {
-        inquiry->found->is_of_other_ledger = inquiry->found->is_uncounted = true;
-        verdict = OUTDATED_STALE;
-    }
-    if (verdict != OUTDATED_NOT) {
+    if (verdict != MARK_FINE) {
         inquiry_add_sign(inquiry, OUTDATED_BY_OUTPUTS, "the outputs have records");
         inquiry->found->is_uncounted |=
             !inquiry_has_seen_all(inquiry) && (survey->stages_batches || !inquiry->has_marks);

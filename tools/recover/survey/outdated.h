@@ -9,17 +9,13 @@
 #define OUTDATED_H
 
 #include "protocol/evidence.h"
+#include "protocol/verdicts.h"
 #include "recover/survey/survey.h"
 
-enum outdated_verdict {
-    OUTDATED_NOT,
-    OUTDATED_COPY,  /* a start that the ledger doesn't know has run, but with no later batch */
-    OUTDATED_STALE, /* a batch was delivered that the ledger doesn't know */
-};
-
-/* By `evidence`, and by the marks and the database as far as the survey has asked for them. */
+/* The start's verdict (protocol/verdicts.h): by `evidence`, and by the marks and the database as far
+ * as the survey has asked for them. */
 MUST_CHECK bool outdated_judge(const struct survey *survey, const struct evidence *evidence,
-                               enum outdated_verdict *verdict_out, struct err *err);
+                               enum mark_verdict *verdict_out, struct err *err);
 
 /* Fills survey->outdated, and nothing else of the survey, whose ledger is open. What can't be asked
  * is a warning on stderr. It fails only if the ledger does. */

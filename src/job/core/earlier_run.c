@@ -1,0 +1,408 @@
+/* An output may be long, and others may write to it, too. So only these parts of a partition are
+ * read:
+ *
+ *     the ledger has a place there     from the place to the end
+ *     it has none, or has no batch     the last TAIL_OFFSETS offsets, and as many from the time of
+ *                                      the job's first input record on: a copy has that time, too
+ *
+ * Only committed records count, and no open transaction is waited for. */
+#include "job/core/earlier_run.h"
+
+#include "base/clamp.h"
+#include "base/log.h"
+#include "base/mem.h"
+#include "job/core/output_scan.h"
+#include "job/core/ownership.h"
+#include "job/stage/stage.h"
+#include "kafka/record_headers.h"
+#include "ledger/ledger_scratch.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define ALONE_NOTE "the ledger has always run alone"
+
+struct look {
+    struct earlier_run *run;
+    struct verdict_self self;
+    bool is_named; /* SQL has just named the topics */
+    bool is_new;   /* the ledger has had no batch */
+    bool is_alone; /* ALONE_NOTE */
+    bool is_anew;  /* restart-from-beginning has accepted the records that the outputs had */
+    bool has_warned;
+    struct ledger_outputs rows;
+    struct strlist topics;
+    struct listed_offset *offsets; /* these and the next two: one for each partition */
+    int64_t *places;               /* the ledger's (R6, the place); −1 = it has none */
+    struct range_span *spans;
+    size_t count;
+    struct range_reader *reader;
+};
+
+/* ---- what the ledger knows ---- */
+
+static bool setting_is_true(struct ledger *ledger, const char *name, bool *is_out, struct err *err)
+{
+    char *value;
+
+    if (!ledger_last_setting(ledger, name, &value, err)) {
+        return false;
+    }
+    *is_out = value != NULL && strcmp(value, "true") == 0;
+    free(value);
+    return true;
+}
+
+bool earlier_run_note_start(const struct runtime *runtime, struct err *err)
+{
+    bool was_shared;
+    bool was_alone;
+    bool is_alone;
+
+    if (!setting_is_true(runtime->ledger, "group.share", &was_shared, err) ||
+        !setting_is_true(runtime->ledger, ALONE_NOTE, &was_alone, err)) {
+        return false;
+    }
+    is_alone = !was_shared && (was_alone || runtime->identity->batch == 0);
+    return is_alone == was_alone ||
+           ledger_note_settings(
+               runtime->ledger,
+               &(struct ledger_setting){.name = ALONE_NOTE, .value = is_alone ? "true" : "false"},
+               1, clock_wall_ms(&runtime->clock), err);
+}
+
+static bool look_open(struct look *look, struct err *err)
+{
+    const struct runtime *runtime = look->run->runtime;
+    struct ledger *ledger = runtime->ledger;
+
+    look->self = runtime_self(runtime);
+    look->is_new = runtime->identity->batch == 0;
+    return ledger == NULL || (ledger_has_begun_anew(ledger, &look->is_anew, err) &&
+                              setting_is_true(ledger, ALONE_NOTE, &look->is_alone, err) &&
+                              ledger_outputs_load(ledger, &look->rows, err));
+}
+
+static void look_close(struct look *look)
+{
+    range_reader_free(look->reader);
+    free(look->spans);
+    free(look->places);
+    free(look->offsets);
+    strlist_deinit(&look->topics);
+    ledger_outputs_deinit(&look->rows);
+}
+
+/* ---- which partitions ---- */
+
+/* SQL that names topics may no longer use the default one. If it does, it names that one, too. */
+static bool sql_needs_default_topic(const struct earlier_run *run)
+{
+    const struct config *config = run->runtime->config;
+    const struct pipeline *pipeline = run->pipeline;
+    struct pipeline *compiled = NULL;
+    struct ledger *scratch = NULL;
+    struct err ignored; /* the start reports it */
+    bool needs;
+
+    if (pipeline == NULL &&
+        ledger_scratch_open(config->ledger_path, config->job_name, false, &scratch, &ignored) &&
+        pipeline_open(config, scratch, 0, &compiled, &ignored)) {
+        pipeline = compiled;
+    }
+    needs = pipeline == NULL || (pipeline_sends(pipeline) && !user_sql_names_topics(pipeline->sql));
+    pipeline_close(compiled);
+    ledger_close(scratch);
+    return needs;
+}
+
+static void look_list_settings(struct look *look)
+{
+    const struct config *config = look->run->runtime->config;
+    char *by_default;
+
+    if (!config_kind(config)->stages_batches) {
+        for (size_t i = 0; i < config->input_topics.count; i++) {
+            strlist_add_once(&look->topics, config_topic_name(config->output_topic,
+                                                              config->input_topics.items[i]));
+        }
+    } else if (config->output_table == NULL &&
+               (!look->is_new || sql_needs_default_topic(look->run)) &&
+               (by_default = pipeline_default_topic(config)) != NULL) {
+        strlist_add_once(&look->topics, by_default);
+    }
+}
+
+static void look_warn(struct look *look, const char *topic, const char *why)
+{
+    if (!look->has_warned) {
+        log_warning("the group has no mark, and '%s' %s: nothing tells whether this is the newest "
+                    "ledger. If it isn't, all that was delivered since is duplicated",
+                    topic, why);
+    }
+    look->has_warned = true;
+}
+
+static int64_t look_place(const struct look *look, const struct topic_info *info, int32_t partition)
+{
+    const int64_t at = ledger_outputs_find(&look->rows, info->topic, partition);
+    const char *id = at < 0 ? "" : look->rows.items[at].topic_id;
+    const bool is_recreated =
+        id[0] != '\0' && info->topic_id[0] != '\0' && strcmp(id, info->topic_id) != 0;
+
+    return at < 0 || is_recreated ? -1 : look->rows.items[at].next_offset;
+}
+
+static void look_add_partitions(struct look *look, const char *topic, const struct topic_info *info)
+{
+    if (info->partitions > 0 && info->rights_known && !info->may_read) {
+        if (!look->is_named && !look->run->skips_tail) {
+            look_warn(look, topic, "may not be read");
+        }
+        return;
+    }
+    for (int32_t partition = 0; partition < info->partitions; partition++) {
+        const int64_t place = look_place(look, info, partition);
+
+        if (look->is_named && place > 0) {
+            continue;
+        }
+        look->offsets = mem_grow(look->offsets, look->count + 1, sizeof(*look->offsets));
+        look->places = mem_grow(look->places, look->count + 1, sizeof(*look->places));
+        look->offsets[look->count] = (struct listed_offset){.topic = topic, .partition = partition};
+        look->places[look->count++] = place;
+    }
+}
+
+static bool look_list_partitions(struct look *look, struct err *err)
+{
+    const struct earlier_run *run = look->run;
+    const char **unknown = mem_array(look->topics.count, sizeof(*unknown));
+    struct topic_metadata *metadata = NULL;
+    size_t count = 0;
+    bool ok = true;
+
+    for (size_t i = 0; i < look->topics.count; i++) {
+        const char *topic = look->topics.items[i];
+        const struct topic_info *info = topic_sides_find(run->metadata, SIDE_OUTPUTS, topic);
+
+        if (info == NULL) {
+            unknown[count++] = topic;
+        } else {
+            look_add_partitions(look, topic, info);
+        }
+    }
+    if (count > 0) {
+        metadata = topic_metadata_new(run->runtime->admin[SIDE_OUTPUTS], unknown, count);
+        topic_metadata_note_hidden(metadata);
+        ok = topic_metadata_refresh(metadata, run->patience, err);
+    }
+    if (count > 0 && ok) {
+        topic_metadata_ask_ids(metadata);
+        topic_metadata_step(metadata, TOPIC_ANSWER_MS);
+    }
+    for (size_t i = 0; ok && i < count; i++) {
+        look_add_partitions(look, unknown[i], topic_metadata_find(metadata, unknown[i]));
+    }
+    topic_metadata_free(metadata);
+    free(unknown);
+    return ok;
+}
+
+/* ---- reading ---- */
+
+/* False: another ledger's record in this span is no reason to stop. */
+static bool look_counts_other_ledger(struct look *look, size_t span)
+{
+    const bool is_alone = look->is_new || look->is_alone;
+
+    if (look->places[span] < 0 || look->is_named) {
+        /* Today's SQL may never send to a topic that it hasn't named yet. */
+        return is_alone && !look->is_anew && (look->is_new || look->is_named);
+    }
+    if (!is_alone) { /* it may be a former member's */
+        look_warn(look, look->spans[span].topic, "has records of another ledger of this job");
+    }
+    return is_alone;
+}
+
+static bool look_take(void *arg, size_t span, const rd_kafka_message_t *message, struct err *err)
+{
+    struct look *look = arg;
+    const struct runtime *runtime = look->run->runtime;
+    struct provenance provenance;
+    enum found found;
+    bool is_known = true; /* a ledger doesn't keep the incarnations of all its past */
+
+    if (!record_headers_provenance(message, &provenance)) {
+        return true;
+    }
+    if (look->places[span] >= 0 &&
+        !ledger_knows_incarnation(runtime->ledger, provenance.incarnation, &is_known, err)) {
+        return false;
+    }
+    found = verdict_on_record(&look->self, &provenance, is_known);
+    look->run->is_other_ledger =
+        found == FOUND_OTHER_LEDGER && look_counts_other_ledger(look, span);
+    return (!look->run->is_other_ledger && found != FOUND_AHEAD && found != FOUND_COPY) ||
+           ownership_refuse_record(runtime, found, &provenance, &look->spans[span], message->offset,
+                                   err);
+}
+
+static bool look_read(struct look *look, struct err *err)
+{
+    bool has_records = false;
+
+    for (size_t i = 0; i < look->count; i++) {
+        has_records |= look->spans[i].from < look->spans[i].until;
+    }
+    return !has_records || ((look->reader != NULL ||
+                             range_reader_new(look->run->runtime->config, CLIENT_OUTPUT_COMMITTED,
+                                              &look->reader, err)) &&
+                            range_reader_read(look->reader, look->spans, look->count, look_take,
+                                              look, look->run->patience, err));
+}
+
+static bool look_ask(struct look *look, enum offset_kind kind, struct err *err)
+{
+    return list_offsets_get(look->run->runtime->admin[SIDE_OUTPUTS], kind, look->offsets,
+                            look->count, look->run->patience, err);
+}
+
+/* The timestamp of the oldest record that a new job begins with; INT64_MAX = there is none. */
+static bool look_ask_first_time(const struct look *look, int64_t *time_ms_out, struct err *err)
+{
+    const struct earlier_run *run = look->run;
+    const struct config *config = run->runtime->config;
+    struct listed_offset *items = NULL;
+    size_t count = 0;
+    bool ok;
+
+    for (size_t i = 0; config->start != CONFIG_START_LATEST && i < config->input_topics.count;
+         i++) {
+        const struct topic_info *info =
+            topic_sides_find(run->metadata, SIDE_INPUTS, config->input_topics.items[i]);
+
+        /* A topic without a leader is paused, and must not hold up the others. */
+        for (int32_t p = 0; info != NULL && info->leaderless_since_ms == 0 && p < info->partitions;
+             p++) {
+            items = mem_grow(items, count + 1, sizeof(*items));
+            items[count++] = (struct listed_offset){
+                .topic = info->topic,
+                .partition = p,
+                .time_ms = config->start == CONFIG_START_TIME ? config->start_ms : 0};
+        }
+    }
+    ok = list_offsets_get(run->runtime->admin[SIDE_INPUTS], OFFSET_AT_TIME, items, count,
+                          run->patience, err);
+    *time_ms_out = INT64_MAX;
+    for (size_t i = 0; ok && i < count; i++) {
+        if (!items[i].is_end && items[i].found_ms >= 0 && items[i].found_ms < *time_ms_out) {
+            *time_ms_out = items[i].found_ms;
+        }
+    }
+    free(items);
+    return ok;
+}
+
+/* `skipped`: of each partition, the offsets before its tail. */
+static bool look_read_first_copies(struct look *look, const struct range_span *skipped,
+                                   struct err *err)
+{
+    int64_t time_ms;
+
+    if (!look_ask_first_time(look, &time_ms, err)) {
+        return false;
+    }
+    if (time_ms == INT64_MAX) {
+        return true;
+    }
+    for (size_t i = 0; i < look->count; i++) {
+        look->offsets[i].time_ms = time_ms;
+    }
+    if (!look_ask(look, OFFSET_AT_TIME, err)) {
+        return false;
+    }
+    for (size_t i = 0; i < look->count; i++) {
+        struct range_span *span = &look->spans[i];
+
+        *span = skipped[i];
+        span->from = clamp(look->offsets[i].offset, span->from, span->until);
+        span->until = clamp(span->from + TAIL_OFFSETS, span->from, span->until);
+    }
+    return look_read(look, err);
+}
+
+static bool look_through(struct look *look, struct err *err)
+{
+    const bool seeks_first_copies = (look->is_new || look->is_named) && !look->is_anew;
+    struct range_span *skipped;
+    bool has_skipped = false;
+    bool ok;
+
+    if (!look_list_partitions(look, err) || !look_ask(look, OFFSET_LOG_START, err)) {
+        return false;
+    }
+    look->spans = mem_array(look->count, sizeof(*look->spans));
+    skipped = mem_array(look->count, sizeof(*skipped));
+    for (size_t i = 0; i < look->count; i++) {
+        const struct listed_offset *start = &look->offsets[i];
+
+        skipped[i] = (struct range_span){.topic = start->topic,
+                                         .partition = start->partition,
+                                         .from = clamp(look->places[i], start->offset, INT64_MAX)};
+    }
+    ok = look_ask(look, OFFSET_LAST_STABLE, err);
+    for (size_t i = 0; ok && i < look->count; i++) {
+        const int64_t end = look->offsets[i].offset;
+        const bool reads_all = look->places[i] >= 0 && !look->is_new && !look->is_named;
+
+        skipped[i].until = clamp(reads_all ? 0 : end - TAIL_OFFSETS, skipped[i].from, INT64_MAX);
+        has_skipped |= skipped[i].from < skipped[i].until;
+        look->spans[i] = skipped[i];
+        look->spans[i].from = look->run->skips_tail ? end : skipped[i].until;
+        look->spans[i].until = end;
+    }
+    ok = ok && look_read(look, err) &&
+         (!has_skipped || !seeks_first_copies || look_read_first_copies(look, skipped, err));
+    free(skipped);
+    return ok;
+}
+
+/* ---- the calls ---- */
+
+bool earlier_run_check(struct earlier_run *run, struct err *err)
+{
+    struct look look = {.run = run};
+    bool ok;
+
+    if (run->runtime->config->provenance != PROVENANCE_HEADERS) {
+        return true;
+    }
+    ok = look_open(&look, err);
+    if (ok && !run->has_marks) {
+        look_list_settings(&look);
+    }
+    for (size_t i = 0; ok && i < look.rows.count; i++) {
+        strlist_add_once(&look.topics, mem_text(look.rows.items[i].topic));
+    }
+    ok = ok && look_through(&look, err);
+    look_close(&look);
+    return ok;
+}
+
+bool earlier_run_check_named(struct earlier_run *run, const struct strlist *topics, struct err *err)
+{
+    struct look look = {.run = run, .is_named = true};
+    bool ok;
+
+    if (topics->count == 0 || run->runtime->config->provenance != PROVENANCE_HEADERS) {
+        return true;
+    }
+    for (size_t i = 0; i < topics->count; i++) {
+        strlist_add(&look.topics, mem_text(topics->items[i]));
+    }
+    ok = look_open(&look, err) && look_through(&look, err);
+    look_close(&look);
+    return ok;
+}

@@ -1,0 +1,111 @@
+"""The start, --check and oncesink-recover agree on whether a ledger is the job's newest, also when the group has expired."""
+
+import pytest
+
+from accidents import Day, Operator, encoded
+
+OTHER = "with another ledger"
+
+
+@pytest.fixture
+def new_day(topics, tmp_path, name):
+    days = []
+
+    def make(kind):
+        days.append(Day(topics, None, tmp_path, name, kind, partitions=1))
+        return days[-1]
+    yield make
+    for day in days:
+        day.close()
+
+
+def deliver(day, count):
+    day.send(count)
+    day.must_run()
+
+
+def check(day):
+    return day.call(f"oncesinkd --check=brokers {day.service.file}")
+
+
+def write_as_a_stranger(day):
+    """More than a start reads of an output's end."""
+    day.topics("produce", records=[{"topic": day.output, "partition": 0, "value": encoded('{"n": -1}')}] * 1100)
+
+
+def copies(day):
+    return [n for n in day.got_at_last() if n >= 0]
+
+
+def name_the_output(day, condition="true"):
+    day.service.settings["pipeline.sql"].write_text(
+        f"INSERT INTO output (topic, value) SELECT '{day.output}', value FROM batch WHERE {condition};")
+    day.service.settings["output.topic"] = f"{day.name}-unused"
+    day.service._write_settings()
+
+
+def expire(day):
+    day.delete_group()
+    day.lose_ledger()
+
+
+@pytest.mark.parametrize("kind", ["mirror", "transactional"])
+def test_a_new_ledger_finds_the_first_copies_in_a_busy_output(new_day, kind):
+    day = new_day(kind)
+    write_as_a_stranger(day)
+    deliver(day, 10)
+    assert not day.warnings     # a new job begins in a busy output
+    write_as_a_stranger(day)
+    expire(day)
+    assert OTHER in check(day).text, day.told()
+    assert day.run() == 77 and OTHER in day.warnings, day.told()
+    assert day.tool("mend", "--yes").code == 0, day.told()
+    deliver(day, 10)
+    assert copies(day) == list(range(20))
+
+
+def test_a_job_that_starts_over_sends_to_a_busy_output_again(new_day):
+    day = new_day("mirror")
+    deliver(day, 10)
+    write_as_a_stranger(day)
+    expire(day)
+    assert day.tool("restart-from-beginning", "--yes").code == 0, day.told()
+    day.delete_group()
+    assert OTHER not in check(day).text and OTHER not in day.tool("mend").text, day.told()
+    day.must_run()
+    assert copies(day) == 2 * list(range(10))
+
+
+@pytest.mark.parametrize("habit", ["log", "mend"])
+def test_a_new_ledger_looks_at_a_topic_when_its_sql_first_names_it(new_day, habit):
+    day = new_day("transactional-sql")
+    name_the_output(day)
+    deliver(day, 10)
+    expire(day)
+    for _ in range(2):      # the first start has written marks
+        assert day.run() == 77 and OTHER in day.warnings, day.told()
+    assert OTHER in check(day).text, day.told()
+    assert copies(day) == list(range(10))
+    Operator(day, habit=habit).recover()
+    assert day.assert_as_announced() == ([], list(range(10))), day.told()
+
+
+def test_it_also_looks_at_a_topic_that_only_a_later_batch_names(new_day):
+    day = new_day("transactional-sql")
+    name_the_output(day, "value ->> 'n' >= 5")
+    deliver(day, 10)
+    expire(day)
+    assert day.run("-X", "batch.max.records=5") == 77 and OTHER in day.warnings, day.told()
+    assert "batch 1 settled" in day.service.log() and copies(day) == list(range(5, 10))
+
+
+def test_check_refuses_a_stale_ledger_in_the_words_of_the_start(new_day):
+    day = new_day("mirror")
+    deliver(day, 10)
+    day.back_up()
+    deliver(day, 10)
+    assert check(day).code == 0, day.told()
+    day.restore_ledger()
+    assert day.run() == 77 and "the ledger is stale" in day.warnings, day.told()
+    checked = check(day)
+    assert checked.code == 77 and day.warnings[day.warnings.index("the ledger is stale"):][:100] in checked.text, day.told()
