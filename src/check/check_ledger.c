@@ -45,70 +45,64 @@ static bool read_marks(const struct check *check, struct group_offset **items_ou
                               OFFSETS_AS_THEY_ARE, items, count, &check->patience, err);
 }
 
-/* What the group has for the inputs. */
-struct marks {
+/* The verdict on the group's marks; its batch is −1 if there is none. *foreign_out: how many offsets
+ * have no mark. */
+static bool find_mark(const struct check *check, struct mark_found *found_out, size_t *foreign_out,
+                      struct err *err)
+{
+    const struct runtime runtime = runtime_borrow(check->config, check->ledger, check->admin);
     struct group_offset *items;
     size_t count;
-    size_t foreign; /* offsets without a mark */
-    int64_t batch;  /* of the newest mark; −1 = there is none */
-};
+    bool ok = read_marks(check, &items, &count, err);
 
-static bool find_marks(const struct check *check, struct marks *marks, struct err *err)
-{
-    bool ok = read_marks(check, &marks->items, &marks->count, err);
-
-    for (size_t i = 0; ok && i < marks->count; i++) {
-        const struct group_offset *item = &marks->items[i];
-
-        marks->foreign += item->offset >= 0 && !item->ours;
-        if (item->ours && item->text.batch > marks->batch) {
-            marks->batch = item->text.batch;
-        }
+    *found_out = (struct mark_found){.text.batch = -1};
+    *foreign_out = 0;
+    for (size_t i = 0; ok && i < count; i++) {
+        *foreign_out += items[i].offset >= 0 && !items[i].ours;
+        ok = ownership_add_mark(&runtime, &items[i], found_out, err);
     }
+    free(items);
     return ok;
 }
 
-/* ERR_DECISION in the start's words: it would refuse the ledger. NULL counts as a new ledger. */
-static bool judge_ledger(const struct check *check, struct ledger *ledger,
-                         const struct marks *marks, struct err *err)
+/* The job may be running, and have written the mark since the ledger was opened. With ledger.topic
+ * the view stays as old as it is. A former member's ledger follows the group. */
+static bool is_still_behind(const struct check *check, const struct mark_text *mark)
 {
+    struct ledger *ledger = NULL;
+    struct mark_found found = {0};
+    struct err err;
+    bool ok = check->config->ledger_topic == NULL && mark->hold == MARK_ALONE &&
+              ledger_open_to_read(check->view.path, &ledger, &err);
     const struct runtime runtime = runtime_borrow(check->config, ledger, check->admin);
+
+    ok = ok && ownership_add_mark(&runtime, &(struct group_offset){.ours = true, .text = *mark},
+                                  &found, &err);
+    ledger_close(ledger);
+    return ok && found.verdict != MARK_FINE;
+}
+
+/* Would a start refuse the ledger? Other lines tell why an output can't be read. */
+static void check_ownership(struct check *check, const struct mark_found *found)
+{
+    const struct runtime runtime = runtime_borrow(check->config, check->ledger, check->admin);
     struct earlier_run run = {.runtime = &runtime,
                               .metadata = &check->metadata,
                               .patience = &check->patience,
-                              .has_marks = marks->batch >= 0};
-    struct mark_found found = {0};
-
-    for (size_t i = 0; i < marks->count; i++) {
-        if (!ownership_add_mark(&runtime, &marks->items[i], &found, err)) {
-            return false;
-        }
-    }
-    /* A former member follows the group. With ledger.topic, the view is older than the marks. */
-    if (found.verdict == MARK_OTHER_LEDGER ||
-        (found.verdict != MARK_FINE && found.text.hold == MARK_ALONE &&
-         check->config->ledger_topic == NULL)) {
-        return ownership_refuse(&runtime, found.verdict, &found.text, err);
-    }
-    /* Other lines tell why an output can't be read. */
-    return runtime.identity->batch > 0 || found.verdict != MARK_FINE ||
-           earlier_run_check(&run, err) || !run.is_other_ledger;
-}
-
-/* The job may be running. So the ledger is read again, after the marks. */
-static void check_ownership(struct check *check, const struct marks *marks)
-{
-    struct ledger *ledger = NULL;
+                              .has_marks = found->has_mark};
     struct err err;
 
-    if (check->config->group_share || judge_ledger(check, check->ledger, marks, &err)) {
+    if (check->config->group_share) {
         return;
     }
-    if (check->ledger == NULL || !ledger_open_to_read(check->view.path, &ledger, &err) ||
-        !judge_ledger(check, ledger, marks, &err)) {
+    if (found->verdict == MARK_OTHER_LEDGER ||
+        (found->verdict != MARK_FINE && is_still_behind(check, &found->text))) {
+        ownership_refuse(&runtime, found->verdict, &found->text, &err);
+        check_fault(check, "%s", err.text);
+    } else if (runtime.identity->batch == 0 && !earlier_run_check(&run, &err) &&
+               run.is_other_ledger) {
         check_fault(check, "%s", err.text);
     }
-    ledger_close(ledger);
 }
 
 static void check_folder(struct check *check, bool is_new)
@@ -236,14 +230,14 @@ static void check_first_start(struct check *check)
 }
 
 /* The next start chooses the job's first offsets. */
-static bool check_is_new(const struct check *check, const struct marks *marks)
+static bool check_is_new(const struct check *check, const struct mark_text *mark)
 {
     struct ledger_inputs inputs = {0};
     struct err err;
     bool is_new;
 
-    if (check->config->group_share || marks->batch > MARK_BATCH_NONE) {
-        return marks->batch < 0 && !check->has_shared_offsets;
+    if (check->config->group_share || mark->batch > MARK_BATCH_NONE) {
+        return mark->batch < 0 && !check->has_shared_offsets;
     }
     is_new = check->ledger == NULL ||
              (ledger_inputs_load(check->ledger, &inputs, &err) && inputs.count == 0);
@@ -290,38 +284,35 @@ static void check_start_group(struct check *check, bool is_new)
     free(items);
 }
 
-static void check_group(struct check *check, struct marks *marks)
+void check_ledger(struct check *check)
 {
+    struct ledger *ledger = check->ledger;
+    struct mark_found found;
     struct err err;
+    size_t foreign;
+    bool is_told = find_mark(check, &found, &foreign, &err);
 
-    if (!find_marks(check, marks, &err)) {
-        marks->count = 0;
+    if (!is_told) {
         check_say(check, "group", check->config->group_id, "can't be read");
         check_fault(check, "%s", err.text);
-        return;
-    }
-    if (marks->foreign > 0) {
-        check_foreign_offsets(check, marks->foreign, check_is_new(check, marks));
-    } else if (marks->batch < 0) {
+    } else if (foreign > 0) {
+        check_foreign_offsets(check, foreign, check_is_new(check, &found.text));
+    } else if (found.text.batch < 0) {
         check_say(check, "group", check->config->group_id, "has no offsets of these inputs yet");
         check_first_start(check);
     } else {
         check_say(check, "group", check->config->group_id, "has the offsets of batch %" PRId64,
-                  marks->batch);
+                  found.text.batch);
     }
-    if (check->config->start_group != NULL) {
-        check_start_group(check, check_is_new(check, marks));
+    if (is_told && check->config->start_group != NULL) {
+        check_start_group(check, check_is_new(check, &found.text));
     }
-}
-
-static void check_file(struct check *check, const struct marks *marks)
-{
-    struct ledger *ledger = check->ledger;
-    struct err err;
-
+    if (check->topic_fault.kind != ERR_NONE) {
+        return; /* nothing tells which ledger would go on */
+    }
     if (ledger == NULL && check->ledger_fault.kind == ERR_NONE) {
         check_folder(check, true);
-        check_ownership(check, marks);
+        check_ownership(check, &found);
         return;
     }
     if (ledger == NULL) {
@@ -332,7 +323,7 @@ static void check_file(struct check *check, const struct marks *marks)
     check_say(check, "ledger", check->config->ledger_path, "%shas settled batch %" PRId64,
               check->view.folder != NULL ? "will be restored from ledger.topic, which " : "",
               ledger_identity(ledger)->settled);
-    check_ownership(check, marks);
+    check_ownership(check, &found);
     check_folder(check, false);
     if (!ledger_check_job(ledger, check->config->job_name, &err) ||
         !clusters_check_ledger(check->config, check->admin, ledger, &err) ||
@@ -342,16 +333,4 @@ static void check_file(struct check *check, const struct marks *marks)
                                      &check->patience, &err))) {
         check_fault(check, "%s", err.text);
     }
-}
-
-void check_ledger(struct check *check)
-{
-    struct marks marks = {.batch = -1};
-
-    check_group(check, &marks);
-    if (check->topic_fault.kind ==
-        ERR_NONE) { /* otherwise nothing tells which ledger would go on */
-        check_file(check, &marks);
-    }
-    free(marks.items);
 }

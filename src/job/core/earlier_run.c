@@ -24,7 +24,6 @@
 
 struct look {
     struct earlier_run *run;
-    struct verdict_self self;
     bool is_named; /* SQL has just named the topics */
     bool is_new;   /* the ledger has had no batch */
     bool is_alone; /* ALONE_NOTE */
@@ -71,28 +70,6 @@ bool earlier_run_note_start(const struct runtime *runtime, struct err *err)
                1, clock_wall_ms(&runtime->clock), err);
 }
 
-static bool look_open(struct look *look, struct err *err)
-{
-    const struct runtime *runtime = look->run->runtime;
-    struct ledger *ledger = runtime->ledger;
-
-    look->self = runtime_self(runtime);
-    look->is_new = runtime->identity->batch == 0;
-    return ledger == NULL || (ledger_has_begun_anew(ledger, &look->is_anew, err) &&
-                              setting_is_true(ledger, ALONE_NOTE, &look->is_alone, err) &&
-                              ledger_outputs_load(ledger, &look->rows, err));
-}
-
-static void look_close(struct look *look)
-{
-    range_reader_free(look->reader);
-    free(look->spans);
-    free(look->places);
-    free(look->offsets);
-    strlist_deinit(&look->topics);
-    ledger_outputs_deinit(&look->rows);
-}
-
 /* ---- which partitions ---- */
 
 /* SQL that names topics may no longer use the default one. If it does, it names that one, too. */
@@ -130,6 +107,19 @@ static void look_list_settings(struct look *look)
                (!look->is_new || sql_needs_default_topic(look->run)) &&
                (by_default = pipeline_default_topic(config)) != NULL) {
         strlist_add_once(&look->topics, by_default);
+    }
+}
+
+static void look_list_topics(struct look *look)
+{
+    for (size_t i = 0; look->is_named && i < look->run->named->count; i++) {
+        strlist_add(&look->topics, mem_text(look->run->named->items[i]));
+    }
+    for (size_t i = 0; !look->is_named && i < look->rows.count; i++) {
+        strlist_add_once(&look->topics, mem_text(look->rows.items[i].topic));
+    }
+    if (!look->is_named && !look->run->has_marks) {
+        look_list_settings(look);
     }
 }
 
@@ -230,6 +220,7 @@ static bool look_take(void *arg, size_t span, const rd_kafka_message_t *message,
 {
     struct look *look = arg;
     const struct runtime *runtime = look->run->runtime;
+    const struct verdict_self self = runtime_self(runtime);
     struct provenance provenance;
     enum found found;
     bool is_known = true; /* a ledger doesn't keep the incarnations of all its past */
@@ -241,7 +232,7 @@ static bool look_take(void *arg, size_t span, const rd_kafka_message_t *message,
         !ledger_knows_incarnation(runtime->ledger, provenance.incarnation, &is_known, err)) {
         return false;
     }
-    found = verdict_on_record(&look->self, &provenance, is_known);
+    found = verdict_on_record(&self, &provenance, is_known);
     look->run->is_other_ledger =
         found == FOUND_OTHER_LEDGER && look_counts_other_ledger(look, span);
     return (!look->run->is_other_ledger && found != FOUND_AHEAD && found != FOUND_COPY) ||
@@ -369,40 +360,28 @@ static bool look_through(struct look *look, struct err *err)
     return ok;
 }
 
-/* ---- the calls ---- */
-
 bool earlier_run_check(struct earlier_run *run, struct err *err)
 {
-    struct look look = {.run = run};
+    struct ledger *ledger = run->runtime->ledger;
+    struct look look = {
+        .run = run, .is_named = run->named != NULL, .is_new = run->runtime->identity->batch == 0};
     bool ok;
 
     if (run->runtime->config->provenance != PROVENANCE_HEADERS) {
         return true;
     }
-    ok = look_open(&look, err);
-    if (ok && !run->has_marks) {
-        look_list_settings(&look);
+    if (ledger != NULL && (!ledger_has_begun_anew(ledger, &look.is_anew, err) ||
+                           !setting_is_true(ledger, ALONE_NOTE, &look.is_alone, err) ||
+                           !ledger_outputs_load(ledger, &look.rows, err))) {
+        return false;
     }
-    for (size_t i = 0; ok && i < look.rows.count; i++) {
-        strlist_add_once(&look.topics, mem_text(look.rows.items[i].topic));
-    }
-    ok = ok && look_through(&look, err);
-    look_close(&look);
-    return ok;
-}
-
-bool earlier_run_check_named(struct earlier_run *run, const struct strlist *topics, struct err *err)
-{
-    struct look look = {.run = run, .is_named = true};
-    bool ok;
-
-    if (topics->count == 0 || run->runtime->config->provenance != PROVENANCE_HEADERS) {
-        return true;
-    }
-    for (size_t i = 0; i < topics->count; i++) {
-        strlist_add(&look.topics, mem_text(topics->items[i]));
-    }
-    ok = look_open(&look, err) && look_through(&look, err);
-    look_close(&look);
+    look_list_topics(&look);
+    ok = look_through(&look, err);
+    range_reader_free(look.reader);
+    free(look.spans);
+    free(look.places);
+    free(look.offsets);
+    strlist_deinit(&look.topics);
+    ledger_outputs_deinit(&look.rows);
     return ok;
 }

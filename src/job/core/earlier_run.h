@@ -14,20 +14,17 @@ struct earlier_run {
     const struct topic_sides *metadata; /* knows the inputs; other topics are asked about */
     const struct patience *patience;
     const struct pipeline *pipeline; /* NULL = a plain copy, or the SQL is compiled when needed */
+    const struct strlist *named;     /* topics that SQL has just named; NULL = it hasn't run */
     bool has_marks;  /* the outputs of the settings were checked before these were written */
     bool skips_tail; /* output_scan.c reads the outputs' last offsets anyway */
 
     bool is_other_ledger; /* the result: the error is about a record of another ledger */
 };
 
-/* Reads the outputs of the settings, and those that the ledger knows. A topic that is missing or
- * forbidden stops nothing. ERR_DECISION with the way out: a record shows a newer ledger, or another
- * one. */
+/* Reads the outputs of the settings and those that the ledger knows, or else `named`. A topic that
+ * is missing or forbidden stops nothing. ERR_DECISION with the way out: a record shows a newer
+ * ledger, or another one. */
 MUST_CHECK bool earlier_run_check(struct earlier_run *run, struct err *err);
-
-/* The same for topics that SQL has just named, in partitions where the ledger has no record yet. */
-MUST_CHECK bool earlier_run_check_named(struct earlier_run *run, const struct strlist *topics,
-                                        struct err *err);
 
 /* At each start of a SQL job that runs alone. Notes whether the ledger has run alone since it was
  * new. Only then can no other ledger's record be that of a former member, or of a time before

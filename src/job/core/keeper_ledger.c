@@ -234,11 +234,12 @@ static bool check_named_topics(const struct output_scan *scan, bool is_read, str
     const struct recovery *recovery = scan->recovery;
     const struct topics *topics = recovery->topics;
     const struct patience patience = loop_patience(&recovery->runtime->loop, -1);
+    struct strlist named = {0};
     struct earlier_run run = {.runtime = recovery->runtime,
                               .metadata = &topics->metadata,
                               .patience = &patience,
+                              .named = &named,
                               .skips_tail = is_read};
-    struct strlist named = {0};
     bool ok;
 
     if (recovery->pipeline == NULL || topics->keeper->shares_inputs) {
@@ -252,7 +253,7 @@ static bool check_named_topics(const struct output_scan *scan, bool is_read, str
             strlist_add_once(&named, mem_text(span->topic));
         }
     }
-    ok = earlier_run_check_named(&run, &named, err);
+    ok = named.count == 0 || earlier_run_check(&run, err);
     strlist_deinit(&named);
     return ok;
 }

@@ -93,7 +93,7 @@ def test_what_the_next_start_would_refuse_of_the_ledger_is_told(new_job):
     assert f"keep job.name = {job.name}" in said.stdout and "1 thing has to be fixed" in said.stderr, said
     job.service.settings["job.name"] = job.name
     job.service.ledger.unlink()
-    assert f"if it is lost, oncesink-recover rebuild {job.service.file}" in check(job).stdout
+    assert f"if it is lost, recreate it: oncesink-recover rebuild {job.service.file}" in check(job).stdout
     job.service.settings["output.table"] = "t"
     said = check(job).stdout
     assert f"oncesink-recover restart-from-beginning {job.service.file}" in said

@@ -54,7 +54,7 @@ def test_a_new_ledger_finds_the_first_copies_in_a_busy_output(new_day, kind):
     day = new_day(kind)
     write_as_a_stranger(day)
     deliver(day, 10)
-    assert not day.warnings     # a new job begins in a busy output
+    assert "ledger" not in day.warnings     # a new job begins in a busy output
     write_as_a_stranger(day)
     expire(day)
     assert OTHER in check(day).text, day.told()

@@ -105,18 +105,18 @@ static bool inquiry_ask_group(struct inquiry *inquiry, struct err *err)
 {
     struct survey *survey = &inquiry->survey;
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-    const struct runtime runtime = runtime_borrow(survey->config, survey->ledger, survey->admin);
+    const char *uuid = ledger_identity(survey->ledger)->uuid;
     struct outdated *outdated = inquiry->found;
-    struct mark_found found = {0};
+    enum mark_verdict verdict;
 
+    if (!outdated_judge(survey, &(struct evidence){0}, &verdict, err)) {
+        return false;
+    }
     inquiry->has_marks = true;
     for (size_t i = 0; i < inputs->count; i++) {
         const struct group_offset *mark = &inputs->items[i].mark;
-        const bool is_ours = mark->ours && strcmp(mark->text.uuid, runtime.identity->uuid) == 0;
+        const bool is_ours = mark->ours && strcmp(mark->text.uuid, uuid) == 0;
 
-        if (!ownership_add_mark(&runtime, mark, &found, err)) {
-            return false;
-        }
         inquiry->has_marks &= is_ours || inputs->items[i].input == NULL;
         inquiry->has_proof |= is_ours;
         if (is_ours || (mark->ours && !verdict_mark_says_nothing(&mark->text))) {
@@ -129,8 +129,8 @@ static bool inquiry_ask_group(struct inquiry *inquiry, struct err *err)
                     "one goes on alone: oncesink-sharing(7)");
         }
     }
-    outdated->is_of_other_ledger = found.verdict == MARK_OTHER_LEDGER;
-    if (found.verdict != MARK_FINE) {
+    outdated->is_of_other_ledger = verdict == MARK_OTHER_LEDGER;
+    if (verdict != MARK_FINE) {
         inquiry_add_sign(inquiry, OUTDATED_BY_GROUP, "the job's group has a mark");
     }
     return true;
