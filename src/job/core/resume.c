@@ -177,11 +177,11 @@ static bool resume_check(const struct resume *resume, struct err *err)
     case TAKEOVER_UNTOLD:
         return true;
     case TAKEOVER_OTHER_LEDGER:
-        return ownership_refuse(resume->recovery, MARK_OTHER_LEDGER, &found->text, err);
+        return ownership_refuse(resume->recovery->runtime, MARK_OTHER_LEDGER, &found->text, err);
     case TAKEOVER_AHEAD:
-        return ownership_refuse(resume->recovery, MARK_AHEAD, &found->text, err);
+        return ownership_refuse(resume->recovery->runtime, MARK_AHEAD, &found->text, err);
     case TAKEOVER_COPY:
-        return ownership_refuse(resume->recovery, MARK_COPY, &found->text, err);
+        return ownership_refuse(resume->recovery->runtime, MARK_COPY, &found->text, err);
     case TAKEOVER_MOVED:
         return err_set(
             err, ERR_DECISION, 0,

@@ -136,11 +136,6 @@ static bool ask(struct job *job, struct err *err)
     if (!topics->keeper->check(&job->recovery, err)) {
         return false;
     }
-    /* A batch in doubt names its outputs, and its recovery reads them. */
-    if (topics->keeper == &KEEPER_GROUP && job->recovery.lacks_marks &&
-        job->active.phase == PHASE_IDLE && !stage_read_earlier_outputs(job, err)) {
-        return false;
-    }
     if (!fill_ledger_topic(job, err)) {
         return false;
     }

@@ -143,6 +143,19 @@ bool runtime_knows_mark(const struct runtime *runtime, const struct mark_text *m
     return true;
 }
 
+struct runtime runtime_borrow(const struct config *config, struct ledger *ledger,
+                              rd_kafka_t *const admin[SIDES])
+{
+    static const struct ledger_identity NEW;
+    struct runtime runtime = {.config = config,
+                              .ledger = ledger,
+                              .identity = ledger != NULL ? ledger_identity(ledger) : &NEW,
+                              .admin = {admin[SIDE_INPUTS], admin[SIDE_OUTPUTS]}};
+
+    provenance_job(config->job_name, runtime.job_hash);
+    return runtime;
+}
+
 bool runtime_new_incarnation(struct runtime *runtime, bool idle, struct err *err)
 {
     int64_t wall_ms = clock_wall_ms(&runtime->clock);

@@ -60,6 +60,11 @@ MUST_CHECK bool runtime_read_marks(struct runtime *runtime, enum group_offsets_r
 MUST_CHECK bool runtime_knows_mark(const struct runtime *runtime, const struct mark_text *mark,
                                    bool *knows_out, struct err *err);
 
+/* For --check and oncesink-recover, which run no job: only the settings, the ledger and the clients
+ * are filled, and all are borrowed. `ledger` may be NULL: it counts as a new one. */
+struct runtime runtime_borrow(const struct config *config, struct ledger *ledger,
+                              rd_kafka_t *const admin[SIDES]);
+
 /* A new incarnation for a new producer, stored. `idle`: the producer before the last one has
  * delivered nothing. */
 MUST_CHECK bool runtime_new_incarnation(struct runtime *runtime, bool idle, struct err *err);

@@ -127,12 +127,6 @@ void stage_begin_next(struct job *job);
 /* As if it had never been planned. */
 void stage_drop_next(struct job *job);
 
-/* ── stage_earlier.c ─────────────────────────────────────────────────────────────────────────── */
-
-/* At the start of a transactional job without marks. ERR_DECISION: the topics that its SQL has
- * written to show a newer ledger, or another one. */
-MUST_CHECK bool stage_read_earlier_outputs(struct job *job, struct err *err);
-
 /* ── stage_recovery.c ────────────────────────────────────────────────────────────────────────── */
 
 /* At start: the staged batch's outbox, from the ledger. The outputs must be arranged. */

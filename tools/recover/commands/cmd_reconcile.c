@@ -284,7 +284,7 @@ static bool conclude_ledger(struct reconstruct *it, struct err *err)
 {
     const struct config *config = it->survey->config;
     const struct database_progress *database = &it->survey->database;
-    enum outdated_verdict verdict;
+    enum mark_verdict verdict;
 
     if (it->scan.stranger[0] != '\0') {
         const bool has_tables = ownership_has_tables(config);
@@ -303,7 +303,7 @@ static bool conclude_ledger(struct reconstruct *it, struct err *err)
     if (!outdated_judge(it->survey, &it->scan.evidence, &verdict, err)) {
         return false;
     }
-    if (!it->survey->stages_batches && verdict == OUTDATED_STALE) {
+    if (!it->survey->stages_batches && verdict == MARK_AHEAD) {
         return conclude_stale(it, err);
     }
     for (size_t i = 0; i < it->survey->partitions[SIDE_INPUTS].count; i++) {
@@ -311,12 +311,11 @@ static bool conclude_ledger(struct reconstruct *it, struct err *err)
             reconstruct_tell_deleted(it, i);
         }
     }
-    if (it->survey->stages_batches && verdict != OUTDATED_NOT) {
-        conclude_sql(it, verdict == OUTDATED_STALE);
+    if (it->survey->stages_batches && verdict != MARK_FINE) {
+        conclude_sql(it, verdict == MARK_AHEAD);
         return true;
     }
-    return survey_check_database(it->survey, err) &&
-           conclude_level(it, verdict == OUTDATED_COPY, err);
+    return survey_check_database(it->survey, err) && conclude_level(it, verdict == MARK_COPY, err);
 }
 
 /* The service writes the marks of a ledger that is brought up to date; others come first. */
