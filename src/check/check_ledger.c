@@ -3,6 +3,7 @@
 
 #include "base/advice.h"
 #include "base/mem.h"
+#include "job/core/earlier_run.h"
 #include "job/core/ownership.h"
 #include "kafka/group_offsets.h"
 #include "kafka/start_group.h"
@@ -44,25 +45,64 @@ static bool read_marks(const struct check *check, struct group_offset **items_ou
                               OFFSETS_AS_THEY_ARE, items, count, &check->patience, err);
 }
 
-/* The newest mark that the group has for the inputs; its batch is −1 if there is none.
- * *foreign_out: how many offsets have no mark. */
-static bool find_mark(const struct check *check, struct mark_text *mark_out, size_t *foreign_out,
+/* The verdict on the group's marks; its batch is −1 if there is none. *foreign_out: how many offsets
+ * have no mark. */
+static bool find_mark(const struct check *check, struct mark_found *found_out, size_t *foreign_out,
                       struct err *err)
 {
+    const struct runtime runtime = runtime_borrow(check->config, check->ledger, check->admin);
     struct group_offset *items;
     size_t count;
     bool ok = read_marks(check, &items, &count, err);
 
-    *mark_out = (struct mark_text){.batch = -1};
+    *found_out = (struct mark_found){.text.batch = -1};
     *foreign_out = 0;
     for (size_t i = 0; ok && i < count; i++) {
         *foreign_out += items[i].offset >= 0 && !items[i].ours;
-        if (items[i].ours && items[i].text.batch > mark_out->batch) {
-            *mark_out = items[i].text;
-        }
+        ok = ownership_add_mark(&runtime, &items[i], found_out, err);
     }
     free(items);
     return ok;
+}
+
+/* The job may be running, and have written the mark since the ledger was opened. With ledger.topic
+ * the view stays as old as it is. A former member's ledger follows the group. */
+static bool is_still_behind(const struct check *check, const struct mark_text *mark)
+{
+    struct ledger *ledger = NULL;
+    struct mark_found found = {0};
+    struct err err;
+    bool ok = check->config->ledger_topic == NULL && mark->hold == MARK_ALONE &&
+              ledger_open_to_read(check->view.path, &ledger, &err);
+    const struct runtime runtime = runtime_borrow(check->config, ledger, check->admin);
+
+    ok = ok && ownership_add_mark(&runtime, &(struct group_offset){.ours = true, .text = *mark},
+                                  &found, &err);
+    ledger_close(ledger);
+    return ok && found.verdict != MARK_FINE;
+}
+
+/* Would a start refuse the ledger? Other lines tell why an output can't be read. */
+static void check_ownership(struct check *check, const struct mark_found *found)
+{
+    const struct runtime runtime = runtime_borrow(check->config, check->ledger, check->admin);
+    struct earlier_run run = {.runtime = &runtime,
+                              .metadata = &check->metadata,
+                              .patience = &check->patience,
+                              .has_marks = found->has_mark};
+    struct err err;
+
+    if (check->config->group_share) {
+        return;
+    }
+    if (found->verdict == MARK_OTHER_LEDGER ||
+        (found->verdict != MARK_FINE && is_still_behind(check, &found->text))) {
+        ownership_refuse(&runtime, found->verdict, &found->text, &err);
+        check_fault(check, "%s", err.text);
+    } else if (runtime.identity->batch == 0 && !earlier_run_check(&run, &err) &&
+               run.is_other_ledger) {
+        check_fault(check, "%s", err.text);
+    }
 }
 
 static void check_folder(struct check *check, bool is_new)
@@ -247,42 +287,32 @@ static void check_start_group(struct check *check, bool is_new)
 void check_ledger(struct check *check)
 {
     struct ledger *ledger = check->ledger;
-    struct mark_text mark;
+    struct mark_found found;
     struct err err;
     size_t foreign;
-    bool is_told = find_mark(check, &mark, &foreign, &err);
-    bool has_run_alone = is_told && mark.batch >= 0 && !verdict_mark_says_nothing(&mark) &&
-                         !check->config->group_share;
-    bool has_tables = has_run_alone && ownership_has_tables(check->config);
+    bool is_told = find_mark(check, &found, &foreign, &err);
 
     if (!is_told) {
         check_say(check, "group", check->config->group_id, "can't be read");
         check_fault(check, "%s", err.text);
     } else if (foreign > 0) {
-        check_foreign_offsets(check, foreign, check_is_new(check, &mark));
-    } else if (mark.batch < 0) {
+        check_foreign_offsets(check, foreign, check_is_new(check, &found.text));
+    } else if (found.text.batch < 0) {
         check_say(check, "group", check->config->group_id, "has no offsets of these inputs yet");
         check_first_start(check);
     } else {
         check_say(check, "group", check->config->group_id, "has the offsets of batch %" PRId64,
-                  mark.batch);
+                  found.text.batch);
     }
     if (is_told && check->config->start_group != NULL) {
-        check_start_group(check, check_is_new(check, &mark));
+        check_start_group(check, check_is_new(check, &found.text));
     }
     if (check->topic_fault.kind != ERR_NONE) {
         return; /* nothing tells which ledger would go on */
     }
     if (ledger == NULL && check->ledger_fault.kind == ERR_NONE) {
         check_folder(check, true);
-        if (has_run_alone) {
-            check_fault(check,
-                        "the job has run with another ledger: %suse that ledger (ledger.path), or, "
-                        "if it is lost, %s%s",
-                        advice_wrong_folder(check->config->ledger_path).text,
-                        has_tables ? "start over, with empty tables: " : "",
-                        ownership_command(has_tables).text);
-        }
+        check_ownership(check, &found);
         return;
     }
     if (ledger == NULL) {
@@ -293,11 +323,7 @@ void check_ledger(struct check *check)
     check_say(check, "ledger", check->config->ledger_path, "%shas settled batch %" PRId64,
               check->view.folder != NULL ? "will be restored from ledger.topic, which " : "",
               ledger_identity(ledger)->settled);
-    if (has_run_alone && strcmp(mark.uuid, ledger_identity(ledger)->uuid) != 0) {
-        check_fault(check, "the group's offsets are of another ledger (%s): %s %s", mark.uuid,
-                    ownership_use_that(check->config, has_tables).text,
-                    ownership_command(has_tables).text);
-    }
+    check_ownership(check, &found);
     check_folder(check, false);
     if (!ledger_check_job(ledger, check->config->job_name, &err) ||
         !clusters_check_ledger(check->config, check->admin, ledger, &err) ||
