@@ -1,14 +1,21 @@
 #include "kafka/create_topic.h"
 
 #include "base/log.h"
+#include "base/mem.h"
+#include "base/strlist.h"
 #include "base/wait.h"
+#include "config/config_inputs.h"
 #include "kafka/client.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
 enum { ANSWER_MS = 10000, PAUSE_MS = 200 };
+
+/* Stands for the brokers' default if they don't tell it (ACL DescribeConfigs on the cluster). */
+enum { REPLICAS_USUAL = 3 };
 
 static void ask_topic(rd_kafka_t *admin, const struct new_topic *topic, rd_kafka_queue_t *queue)
 {
@@ -57,6 +64,7 @@ static enum err_kind create_error_kind(rd_kafka_resp_err_t code)
 static void create_tell(const struct new_topic *topic, bool grows)
 {
     char settings[256] = "";
+    char replicas[40] = "";
 
     for (size_t i = 0; i < topic->setting_count; i++) {
         size_t used = strlen(settings);
@@ -64,8 +72,11 @@ static void create_tell(const struct new_topic *topic, bool grows)
         snprintf(settings + used, sizeof(settings) - used, ", %s=%s", topic->settings[i].name,
                  topic->settings[i].value);
     }
-    log_notice("the topic '%s' %s %" PRId32 " partitions%s", topic->name,
-               grows ? "has now" : "was created, with", topic->partitions, settings);
+    if (topic->replicas > 0) {
+        snprintf(replicas, sizeof(replicas), ", replication factor %" PRId32, topic->replicas);
+    }
+    log_notice("the topic '%s' %s %" PRId32 " partitions%s%s", topic->name,
+               grows ? "has now" : "was created, with", topic->partitions, settings, replicas);
 }
 
 /* One topic was asked for, so there is one result, unless the whole question failed. */
@@ -134,14 +145,16 @@ static bool try_once(rd_kafka_t *admin, const struct new_topic *topic, bool grow
     return ok;
 }
 
+/* `awaits_brokers`: it also tries again while there are too few brokers for the replicas. */
 static bool try_until_done(rd_kafka_t *admin, const struct new_topic *topic, bool grows,
-                           const struct patience *patience, struct err *err)
+                           bool awaits_brokers, const struct patience *patience, struct err *err)
 {
     struct wait wait;
 
     wait_init(&wait, patience);
     while (!try_once(admin, topic, grows, &wait, err)) {
         if (err->kind != ERR_TEMPORARY || topic->validate_only ||
+            (!awaits_brokers && err->cause == RD_KAFKA_RESP_ERR_INVALID_REPLICATION_FACTOR) ||
             !wait_pause(&wait, PAUSE_MS, err)) {
             return false;
         }
@@ -149,10 +162,108 @@ static bool try_until_done(rd_kafka_t *admin, const struct new_topic *topic, boo
     return true;
 }
 
+/* ---- replicas ---- */
+
+/* min.insync.replicas is set only where the brokers' default would be lower. */
+static struct new_topic create_with(const struct new_topic *topic, struct replication wanted,
+                                    int32_t default_in_sync)
+{
+    const int32_t in_sync =
+        wanted.min_in_sync < wanted.replicas ? wanted.min_in_sync : wanted.replicas;
+    struct new_topic with = *topic;
+
+    with.replicas = wanted.replicas;
+    if (in_sync > 1 && in_sync > default_in_sync) {
+        assert(with.setting_count < NEW_TOPIC_SETTINGS_MAX);
+        with.settings[with.setting_count].name = "min.insync.replicas";
+        snprintf(with.settings[with.setting_count++].value, sizeof(with.settings[0].value),
+                 "%" PRId32, in_sync);
+    }
+    return with;
+}
+
+/* Metadata lists only the brokers that are up, but Kafka also gives replicas to one that is down.
+ * So the brokers aren't counted: the request has one replica less each time that they refuse it. */
 bool create_topic(rd_kafka_t *admin, const struct new_topic *topic, const struct patience *patience,
                   struct err *err)
 {
-    return try_until_done(admin, topic, false, patience, err);
+    const bool is_set = topic->replicas > 0;
+    struct replication wanted = topic->inputs;
+    struct replication defaults = {0};
+
+    if (wanted.replicas > 1) {
+        defaults = broker_settings_ask_replication(admin, patience);
+
+        const int32_t least = defaults.replicas > 0 ? defaults.replicas : REPLICAS_USUAL;
+
+        wanted.replicas = wanted.replicas > least ? wanted.replicas : least;
+        wanted.replicas = is_set ? topic->replicas : wanted.replicas;
+    }
+    while (wanted.replicas > 1 && (is_set || wanted.replicas >= defaults.replicas)) {
+        const struct new_topic with = create_with(topic, wanted, defaults.min_in_sync);
+
+        if (try_until_done(admin, &with, false, is_set, patience, err)) {
+            return true;
+        }
+        if (err->cause == RD_KAFKA_RESP_ERR_INVALID_REPLICATION_FACTOR && !is_set) {
+            wanted.replicas--;
+        } else if (err->cause != RD_KAFKA_RESP_ERR_POLICY_VIOLATION &&
+                   err->cause != RD_KAFKA_RESP_ERR_INVALID_CONFIG) {
+            return false;
+        } else if (with.setting_count > topic->setting_count) {
+            wanted.min_in_sync = 0; /* some services let nobody set it */
+        } else {
+            break;
+        }
+    }
+    return try_until_done(admin, topic, false, true, patience, err);
+}
+
+void create_topic_note_input(struct replication *most, const struct topic_info *input)
+{
+    const int32_t in_sync =
+        input->min_in_sync < input->replicas ? input->min_in_sync : input->replicas;
+
+    most->replicas = input->replicas > most->replicas ? input->replicas : most->replicas;
+    most->min_in_sync = in_sync > most->min_in_sync ? in_sync : most->min_in_sync;
+}
+
+bool create_topic_ask_inputs(rd_kafka_t *admin, const struct config *config,
+                             const struct patience *patience, struct replication *most_out,
+                             struct err *err)
+{
+    struct strlist there = {0};
+    struct strlist inputs;
+    struct strlist too_long;
+
+    if (config->input_patterns.count > 0 && !topic_metadata_list(admin, patience, &there, err)) {
+        return false;
+    }
+    config_inputs_choose(config, &there, &inputs, &too_long);
+    for (size_t i = 0; i < config->input_named; i++) {
+        strlist_add_once(&inputs, mem_text(config->input_topics.items[i]));
+    }
+
+    struct topic_metadata *metadata =
+        topic_metadata_new(admin, (const char *const *)inputs.items, inputs.count);
+
+    topic_metadata_note_hidden(metadata);
+
+    const bool ok = inputs.count == 0 || topic_metadata_refresh(metadata, patience, err);
+
+    if (ok && topic_metadata_is_replicated(metadata)) {
+        topic_metadata_ask(metadata);
+        (void)topic_metadata_step(metadata, TOPIC_ANSWER_MS);
+    }
+    *most_out = (struct replication){0};
+    for (size_t i = 0; i < inputs.count; i++) {
+        create_topic_note_input(most_out, topic_metadata_find(metadata, inputs.items[i]));
+    }
+    topic_metadata_free(metadata);
+    strlist_deinit(&there);
+    strlist_deinit(&inputs);
+    strlist_deinit(&too_long);
+    return ok;
 }
 
 bool create_topic_partitions(rd_kafka_t *admin, const char *topic, int32_t partitions,
@@ -160,5 +271,5 @@ bool create_topic_partitions(rd_kafka_t *admin, const char *topic, int32_t parti
 {
     const struct new_topic wanted = {.name = topic, .partitions = partitions};
 
-    return try_until_done(admin, &wanted, true, patience, err);
+    return try_until_done(admin, &wanted, true, true, patience, err);
 }

@@ -32,9 +32,11 @@ enum {
 
 /* Whose records a topic gets. */
 struct origin {
-    const struct topic_info *input; /* of this one alone; NULL = of several, or SQL decides */
-    int32_t partitions;             /* of the largest input */
-    bool is_for_errors;             /* those that are refused */
+    const struct topic_info *input;      /* of this one alone; NULL = of several, or SQL decides */
+    int32_t partitions;                  /* of the largest input */
+    struct replication replication;      /* the most that an input has */
+    const struct topic_info *replicated; /* an input with several replicas; NULL = none has */
+    bool is_for_errors;                  /* those that are refused */
 };
 
 bool create_feeds(const struct config *config, const char *input, const char *topic)
@@ -59,9 +61,11 @@ static struct origin create_origin(const struct config *config, const struct top
             origin.is_for_errors |= config_inputs_leads_to(config->error_topic, input, topic);
             count++;
         }
-        if ((feeds || !config_kind(config)->pairs_topics) && info != NULL &&
-            info->partitions > origin.partitions) {
-            origin.partitions = info->partitions;
+        if ((feeds || !config_kind(config)->pairs_topics) && info != NULL) {
+            origin.partitions =
+                info->partitions > origin.partitions ? info->partitions : origin.partitions;
+            origin.replicated = info->replicas > 1 ? info : origin.replicated;
+            create_topic_note_input(&origin.replication, info);
         }
     }
     if (count != 1 || (!config_kind(config)->pairs_topics && !origin.is_for_errors)) {
@@ -163,6 +167,10 @@ bool create_output(struct topics *topics, const char *topic, struct err *err)
     if (!config->create_topics || wanted.partitions == 0) {
         return true;
     }
+    if (origin.replicated != NULL && create_knows_settings(topics, origin.replicated)) {
+        origin = create_origin(config, &topics->metadata, topic); /* with min.insync.replicas */
+    }
+    wanted.inputs = origin.replication;
     create_take_settings(topics, &origin, &wanted);
     if (create_topic(admin, &wanted, &patience, err)) {
         return true;

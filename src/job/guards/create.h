@@ -5,7 +5,7 @@
 
 #include "job/core/topics.h"
 
-/* Makes the topic, with as many partitions as the largest input that goes to it. If only one goes
+/* Makes the topic, with as many partitions and replicas as any input that goes to it. If only one goes
  * there, it also gets what was set for that one: cleanup.policy, retention.ms, max.message.bytes.
  * Does nothing without the setting, or while no such input is there. ERR_DECISION: it can't be
  * made. */
