@@ -27,6 +27,8 @@ void outbox_deinit(struct outbox *outbox)
     }
     free(outbox->topics);
     free(outbox->items);
+    strlist_deinit(&outbox->refused_topics);
+    strlist_deinit(&outbox->refusals);
     *outbox = (struct outbox){0};
 }
 
@@ -50,6 +52,22 @@ uint32_t outbox_topic(struct outbox *outbox, const char *topic)
     outbox->topics[outbox->topic_count] = mem_text(topic);
     outbox->last_topic = outbox->topic_count++;
     return (uint32_t)outbox->last_topic;
+}
+
+void outbox_refuse_topic(struct outbox *outbox, const char *topic, char *why)
+{
+    strlist_add(&outbox->refused_topics, mem_text(topic));
+    strlist_add(&outbox->refusals, why);
+}
+
+const char *outbox_topic_refusal(const struct outbox *outbox, const char *topic)
+{
+    for (size_t i = 0; i < outbox->refused_topics.count; i++) {
+        if (strcmp(outbox->refused_topics.items[i], topic) == 0) {
+            return outbox->refusals.items[i];
+        }
+    }
+    return NULL;
 }
 
 static void copy(struct outbox *outbox, struct bytes *bytes)

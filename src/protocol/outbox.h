@@ -27,6 +27,7 @@
 #ifndef OUTBOX_H
 #define OUTBOX_H
 
+#include "base/strlist.h"
 #include "protocol/outputs.h"
 #include "protocol/records.h"
 #include "protocol/rows.h"
@@ -61,6 +62,7 @@ struct outbox {
     size_t lost;        /* how many records are lost */
     struct arena bytes; /* of the items, without the parts that are the same */
     struct rows rows;   /* for the database; they have a blob of their own */
+    struct strlist refused_topics, refusals; /* of outbox_refuse_topic, side by side */
 };
 
 void outbox_deinit(struct outbox *outbox);
@@ -73,6 +75,13 @@ uint32_t outbox_topic(struct outbox *outbox, const char *topic);
 
 /* outbox_topic was last called for this topic. */
 bool outbox_topic_is_last(const struct outbox *outbox, const char *topic);
+
+/* Kafka refuses the name, so the SQL's next runs may not send there. Takes `why`, which continues a
+ * sentence that begins with the name. */
+void outbox_refuse_topic(struct outbox *outbox, const char *topic, char *why);
+
+/* That reason; NULL = the name isn't refused. */
+const char *outbox_topic_refusal(const struct outbox *outbox, const char *topic);
 
 /* Room for so many records: they needn't be moved as they come. */
 void outbox_reserve(struct outbox *outbox, size_t count);

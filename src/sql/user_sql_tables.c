@@ -275,6 +275,16 @@ static bool output_find_topic(sqlite3_vtab *table, sqlite3_value *given, uint32_
                       "each row must name its topic");
         return false;
     }
+    if (!is_default) { /* no record is to blame for the name in output.topic */
+        const char *why = strlen(topic) < (size_t)sqlite3_value_bytes(given)
+                              ? "is followed by a zero byte, which no topic's name has"
+                              : outbox_topic_refusal(outbox, topic);
+
+        if (why != NULL) {
+            refuse_value(table, "output", topic, why);
+            return false;
+        }
+    }
     if (!(is_default && sql->was_default_topic) && !outbox_topic_is_last(outbox, topic)) {
         if (!output_check_topic(table, "output", topic)) {
             return false;
