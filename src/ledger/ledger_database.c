@@ -148,6 +148,18 @@ bool ledger_database_put_rows(struct ledger *ledger, struct rows *rows, struct e
     return ok;
 }
 
+#define SET_STAMP " SET stamp = ? WHERE stamp = (SELECT stamp FROM oncesink_outbox)"
+
+bool ledger_database_restamp(struct ledger *ledger, char stamp_out[STAMP_SIZE], struct err *err)
+{
+    assert(ledger->in_transaction);
+    return ledger_draw_digits(stamp_out, STAMP_SIZE, err) &&
+           ledger_run(ledger, err, "UPDATE oncesink_rows" SET_STAMP, stamp_out) &&
+           ledger_run(ledger, err, "UPDATE oncesink_refused_row" SET_STAMP, stamp_out) &&
+           ledger_run(ledger, err, "UPDATE oncesink_skip_row" SET_STAMP, stamp_out) &&
+           ledger_run(ledger, err, "UPDATE oncesink_outbox SET stamp = ?", stamp_out);
+}
+
 static bool rows_inflate(const char *blob, int blob_size, int64_t size, struct rows *rows)
 {
     enum { SHRINKS_MAX = 255 }; /* lz4 can't do better */

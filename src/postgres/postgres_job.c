@@ -93,19 +93,21 @@ bool postgres_job_read_inputs(struct postgres *postgres, const char *job,
                               struct postgres_job *found, struct ledger_inputs *inputs_out,
                               struct err *err)
 {
-    enum { TOPIC, PARTITION, OFFSET, TOPIC_ID, BEGAN, RETRIED, REREAD };
+    enum { TOPIC, PARTITION, OFFSET, TOPIC_ID, BEGAN, RETRIED, REREAD, HAS_UNSENT };
 
     *inputs_out = (struct ledger_inputs){0};
     if (found->written.batch == 0) {
         return true; /* the table may be missing, too */
     }
-    if (!postgres_job_run(postgres,
-                          "SELECT topic, partition, \"offset\", topic_id, coalesce(began, -1), "
-                          "coalesce(max(retried) OVER (), batch), coalesce(max(reread) OVER (), 0) "
-                          "FROM oncesink_job, jsonb_to_recordset(offsets) "
-                          "AS i (topic text, partition int, \"offset\" bigint, topic_id text, "
-                          "began bigint, retried bigint, reread bigint)",
-                          job, " ORDER BY topic COLLATE \"C\", partition", err)) {
+    if (!postgres_job_run(
+            postgres,
+            "SELECT topic, partition, \"offset\", topic_id, coalesce(began, -1), "
+            "coalesce(max(retried) OVER (), batch), coalesce(max(reread) OVER (), 0), "
+            "count(unsent) OVER () > 0 "
+            "FROM oncesink_job, jsonb_to_recordset(offsets) "
+            "AS i (topic text, partition int, \"offset\" bigint, topic_id text, "
+            "began bigint, retried bigint, reread bigint, unsent text)",
+            job, " ORDER BY topic COLLATE \"C\", partition", err)) {
         return false;
     }
     inputs_out->count = (size_t)postgres_row_count(postgres);
@@ -120,8 +122,32 @@ bool postgres_job_read_inputs(struct postgres *postgres, const char *job,
         input->began_offset = postgres_number(postgres, i, BEGAN);
         found->repeats.retried = postgres_number(postgres, i, RETRIED);
         found->repeats.reread = postgres_number(postgres, i, REREAD);
+        found->has_unsent = postgres_is_true(postgres, i, HAS_UNSENT);
     }
     return true;
+}
+
+bool postgres_job_read_unsent(struct postgres *postgres, const char *job, char **list_out,
+                              struct err *err)
+{
+    if (!postgres_job_run(postgres, "SELECT max(offsets -> 0 ->> 'unsent') FROM oncesink_job", job,
+                          "", err)) {
+        return false;
+    }
+
+    const char *list = postgres_text(postgres, 0, 0);
+
+    *list_out = list[0] == '\0' ? NULL : mem_text(list);
+    return true;
+}
+
+bool postgres_job_delete_unsent(struct postgres *postgres, const char *job, const char *stamp,
+                                struct err *err)
+{
+    return postgres_runf(postgres, err,
+                         "UPDATE oncesink_job SET offsets = offsets #- '{0,unsent}' "
+                         "WHERE job = %s AND stamp = '%s' AND offsets -> 0 ? 'unsent'",
+                         postgres_literal(postgres, job), stamp);
 }
 
 bool postgres_job_read_facts(struct postgres *postgres, const char *job, char **json_out,
@@ -282,6 +308,9 @@ bool postgres_job_commit(struct postgres *postgres, const char *job, const struc
                        now->forms != NULL ? now->forms : "{}");
             strbuf_add(&json, ",\"partitioned_key\":\"%s\",\"tables\":%s",
                        table_form_partitioned_word(now->partitioned_key), now->tables);
+        }
+        if (i == 0 && now->unsent != NULL) {
+            strbuf_add(&json, ",\"unsent\":\"%s\"", now->unsent);
         }
         strbuf_add(&json, "}");
     }

@@ -46,6 +46,8 @@ struct postgres_job {
     enum partitioned_key partitioned_key; /* the job's (table/def/table_form.h), likewise */
     const char *tables;  /* likewise: which topic fills which, as [{"topic":"a","oid":1},…] */
     const char *mapping; /* likewise (stored_mapping.h); NULL = the row keeps its own */
+    const char *unsent;  /* likewise (ledger_unsent.h); NULL = the batch has no dead letters */
+    bool has_unsent;     /* only postgres_job_read_inputs reads it */
     bool has_table;
     bool is_shared; /* several processes share the job: oncesink_offset tells how far it is */
 };
@@ -60,6 +62,14 @@ MUST_CHECK bool postgres_job_read(struct postgres *postgres, const char *job, bo
 MUST_CHECK bool postgres_job_read_inputs(struct postgres *postgres, const char *job,
                                          struct postgres_job *found,
                                          struct ledger_inputs *inputs_out, struct err *err);
+
+/* The row's postgres_job.unsent; the caller frees it. NULL = it has none. */
+MUST_CHECK bool postgres_job_read_unsent(struct postgres *postgres, const char *job,
+                                         char **list_out, struct err *err);
+
+/* Deletes it, if the row still has that stamp. */
+MUST_CHECK bool postgres_job_delete_unsent(struct postgres *postgres, const char *job,
+                                           const char *stamp, struct err *err);
 
 /* The first item of the row's offsets, which has the facts about the whole job, as JSON; the caller
  * frees it. The row must have a batch. */

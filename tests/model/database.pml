@@ -6,6 +6,8 @@
  * long after the process has died or has lost its connection, or never.
  * The database may also refuse a whole batch: then the job takes it back, and stages its records again under the same number.
  * -DTWO: a copy of the ledger is made at any time, and runs beside it. -DRESTORE: the database goes back to an earlier state.
+ * -DLOST: the ledger is lost, or replaced by an earlier backup. Where it differs from the database, a person makes it follow.
+ * Then a dead letter may come twice.
  * Promises: no row twice, and none before an earlier one; in the end each is in the table or in the error topic, not in both;
  * the job stops only after -DTWO or -DRESTORE.
  * Removing a step: -DSPLIT (the rows are committed before the job's row)  -DPLAIN_READ (the job's row is read without its lock)
@@ -14,7 +16,9 @@
  *   -DKAFKA_FIRST (Kafka gets the outbox before PostgreSQL has the rows)  -DNO_COMPARE (any lower batch will do)
  *   -DNO_STAMP (batches are told apart by their numbers)
  *   -DGIVE_UP_EARLY (a person gives the staged batch up without waiting for the lock)
- *   -DTAKE_BACK_EARLY (the job takes the staged batch back before it has the lock) */
+ *   -DTAKE_BACK_EARLY (the job takes the staged batch back before it has the lock)
+ *   -DNO_LIST (the job's row doesn't list the dead letter)  -DACK_EARLY (the list is deleted before Kafka has the dead letter)
+ *   -DLIST_ONCE (the batch that sends it again doesn't list it)  -DSAME_STAMP (a refusal doesn't change the batch's stamp) */
 #define R 3
 #ifndef FAULTS
 #define FAULTS 2
@@ -25,16 +29,18 @@
 #define N 1
 #endif
 
-typedef Ledger { byte next, until, batch, stamp, written, written_stamp; bool staged, synced, noted, sent };
-typedef Database { byte batch, stamp, rows; bool has_first };     /* rows: records 1 to this are done; has_first: not refused */
-Ledger ledger[N];
+typedef Ledger { byte next, until, batch, stamp, written, written_stamp; bool staged, synced, noted, sent, due };
+typedef Database { byte batch, stamp, rows; bool has_first, listed };     /* rows: records 1 to this are done; has_first: not refused */
+Ledger ledger[N], backup;
 Database db, before, change;                  /* change: of the transaction that has the lock */
 bool locked, committing, is_awaited;          /* is_awaited: a client waits for the answer to COMMIT */
 byte faults, stamps, errors, change_from;     /* change_from: its rows are those behind this record */
 bool odd, may_run[N];
 
 #define L ledger[me]
-#define COPY(a, b) a.batch = b.batch; a.stamp = b.stamp; a.rows = b.rows; a.has_first = b.has_first
+#define COPY(a, b) a.batch = b.batch; a.stamp = b.stamp; a.rows = b.rows; a.has_first = b.has_first; a.listed = b.listed
+#define COPY_LEDGER(a, b) a.next = b.next; a.until = b.until; a.batch = b.batch; a.stamp = b.stamp; a.written = b.written; \
+    a.written_stamp = b.written_stamp; a.staged = b.staged; a.synced = true; a.noted = b.noted; a.sent = b.sent; a.due = b.due
 #ifdef NO_STAMP
 #define IS_THERE (batch == L.batch)
 #define IS_LAST (batch == L.written)
@@ -78,6 +84,18 @@ active proctype copier() {
 }
 #endif
 
+#ifdef LOST
+active proctype archiver() {                  /* before it runs, the backup is a new ledger */
+end:
+    atomic { !ledger[0].staged || ledger[0].synced -> COPY_LEDGER(backup, ledger[0]) }
+}
+#endif
+
+inline follow_database() {                    /* rebuild and reconcile */
+    L.next = db.rows; L.batch = db.batch; L.written = db.batch; L.written_stamp = db.stamp;
+    L.staged = false; L.noted = false; L.due = db.listed
+}
+
 inline send_to_kafka() {                      /* what is added to the outbox afterwards is never sent */
     atomic { if :: !L.sent && L.noted -> errors++ :: else fi; L.sent = true }
 }
@@ -99,10 +117,10 @@ proctype daemon(byte me) {
 start:
     if
     :: L.staged
-    :: !L.staged && L.next == R -> goto fin
-    :: atomic { !L.staged && L.next < R ->
-           if :: L.until = L.next + 1 :: L.next + 2 <= R -> L.until = L.next + 2 fi;
-           stamps++; L.stamp = stamps; L.batch++; L.staged = true; L.synced = false; L.noted = false; L.sent = false }
+    :: !L.staged && !L.due && L.next == R -> goto fin
+    :: atomic { !L.staged && (L.due || L.next < R) ->
+           if :: L.due -> L.until = L.next :: !L.due -> L.until = L.next + 1 :: !L.due && L.next + 2 <= R -> L.until = L.next + 2 fi;
+           stamps++; L.stamp = stamps; L.batch++; L.staged = true; L.synced = false; L.noted = L.due; L.sent = false }
     fi;
     MAY_DIE;
 #ifdef KAFKA_FIRST
@@ -120,7 +138,11 @@ start:
     if
     :: IS_THERE -> atomic { locked = false; mine = false }; goto deliver
     :: !IS_THERE && IS_LAST
+#ifdef LOST
+    :: else -> atomic { follow_database(); locked = false; mine = false }; goto start
+#else
     :: else -> atomic { locked = false; mine = false; assert(odd) }; goto fin
+#endif
     fi;
     may_take_back();
     atomic {
@@ -132,6 +154,11 @@ start:
         if :: L.next == 0 -> refused = true :: true fi;
 #endif
         change.batch = L.batch; change.stamp = L.stamp; change.rows = L.until; change_from = L.next;
+#if defined(LIST_ONCE)
+        change.listed = refused && !L.due;
+#elif defined(LOST) && !defined(NO_LIST)
+        change.listed = refused;
+#endif
         change.has_first = (L.next == 0 -> !refused : db.has_first) };
 #ifdef SPLIT
     atomic { assert(db.rows == L.next); db.rows = L.until; change_from = L.until };
@@ -140,8 +167,10 @@ start:
 #ifndef NO_SYNC
     L.synced = true;
 #endif
-#ifndef NOTE_LATE
+#ifdef SAME_STAMP
     if :: refused -> L.noted = true :: else fi;
+#elif !defined(NOTE_LATE)
+    if :: atomic { refused && !L.noted -> L.noted = true; stamps++; L.stamp = stamps; change.stamp = stamps } :: else fi;
 #endif
     MAY_DIE;
     atomic { committing = true; is_awaited = true; mine = false };
@@ -154,23 +183,37 @@ start:
 #endif
 deliver:
     L.synced = true;
+#ifdef ACK_EARLY
+    db.listed = false;
+#endif
     MAY_DIE;
     send_to_kafka();
     MAY_DIE;
-    atomic { L.staged = false; L.next = L.until; L.written = L.batch; L.written_stamp = L.stamp };
+    atomic { L.staged = false; L.next = L.until; L.written = L.batch; L.written_stamp = L.stamp; L.due = false };
+#ifdef LOST
+    if :: atomic { !locked && db.stamp == L.written_stamp -> db.listed = false } :: true fi;
+#endif
     goto start;
 dead:
     atomic {
         if :: mine -> locked = false :: else fi;
         if :: L.staged && !L.synced -> L.staged = false; L.batch--; L.noted = false :: true fi;     /* the power fails */
         mine = false; refused = false; batch = 0; stamp = 0 };
+#ifdef LOST
+    if :: atomic { COPY_LEDGER(L, backup) } :: true fi;
+#endif
     if                                        /* a person gives the staged batch up; its number stays used */
     :: atomic { L.staged && db.stamp == L.written_stamp && HAS_WAITED -> L.staged = false; L.noted = false }
     :: true
     fi;
     goto start;
 fin:
+#ifdef LOST
+    if :: atomic { db.stamp != L.written_stamp -> follow_database() }; goto start :: else fi;      /* D3, at a start */
+    assert(db.rows == R && db.has_first == (errors == 0))
+#else
     assert(odd || (db.rows == R && db.has_first + errors == 1))
+#endif
 }
 
 init {

@@ -45,6 +45,7 @@ struct database *database_new(struct job *job)
     database->job = job;
     database->postgres = postgres_new(job->runtime.config);
     database->is_shared = job->topics.keeper->shares_inputs;
+    database->may_list_unsent = !database->is_shared;
     database->waiting = -1;
     return database;
 }
@@ -307,10 +308,13 @@ bool database_prepare(struct database *database, struct err *err)
 
     postgres_wait_with(database->postgres, patience);
     database->is_altered_for_staged = true; /* this process stages the batches from now on */
-    return database_agree_on_mapping(database, err) &&
-           database_keep_trying(database, database_load_columns, NULL, &patience, err) &&
-           (database->is_shared ||
-            ledger_database_load(database->job->runtime.ledger, &database->written, staged, err));
+    if (!database_agree_on_mapping(database, err) ||
+        !database_keep_trying(database, database_load_columns, NULL, &patience, err)) {
+        return false;
+    }
+    database_unsent_ack(database); /* at the start, for an earlier process */
+    return database->is_shared ||
+           ledger_database_load(database->job->runtime.ledger, &database->written, staged, err);
 }
 
 bool database_check_group(struct runtime *runtime, struct err *err)
@@ -393,7 +397,15 @@ bool database_run_ddl(struct job *job, struct err *err)
 
 const struct retry_source *database_retry_source(const struct database *database)
 {
-    return database != NULL && database->is_shared ? &RETRY_FROM_DATABASE : &RETRY_FROM_LEDGER;
+    static const struct retry_source ALONE = {.load_unsent = database_unsent_load,
+                                              .load_rows = stage_retry_load_rows,
+                                              .load_records = stage_retry_load_records};
+    static const struct retry_source WITHOUT_DATABASE = {.load_records = stage_retry_load_records};
+
+    if (database == NULL) {
+        return &WITHOUT_DATABASE;
+    }
+    return database->is_shared ? &RETRY_FROM_DATABASE : &ALONE;
 }
 
 /* ---- a batch ---- */
@@ -405,11 +417,14 @@ static bool database_commit(struct database *database, struct err *err)
     char *tables = NULL;
     char *forms = NULL;
     char *mapping = NULL;
+    char *unsent = NULL;
     bool ok = database_list_tables(database, &tables, err) &&
+              database_unsent_list(database, &unsent, err) &&
               ledger_state_find(job->runtime.ledger, STATE_MAPPING, "", &mapping, err) &&
               ledger_form_export(job->runtime.ledger, &forms, err);
 
     now.mapping = mapping;
+    now.unsent = unsent;
     now.tables = tables;
     now.forms = forms;
     now.partitioned_key = database->partitioned_key;
@@ -421,6 +436,7 @@ static bool database_commit(struct database *database, struct err *err)
          postgres_job_commit(database->postgres, job->runtime.config->job_name, &now,
                              &job->topics.inputs, err) &&
          failpoint("database-after-commit", err);
+    free(unsent);
     free(mapping);
     free(forms);
     free(tables);

@@ -88,13 +88,14 @@ MUST_CHECK bool database_end_sharing(struct database *database, struct err *err)
  * Accepts NULL. */
 void database_limit_batches(const struct database *database);
 
-/* The next four also accept a job that runs alone, and have nothing to do then. */
+/* The next four also accept a job that runs alone. Only database_ack_sent has work then. */
 
 /* M4, Kafka follows. Call it when the tick is due. If the group's offsets are behind the
  * database's, plans a batch that reads nothing and commits them: phase PLANNED. */
 void database_plan_follow(struct database *database);
 
-/* M5, acknowledge: after a batch, stores in the database that Kafka has its dead letters. */
+/* After a batch, stores in the database that Kafka has its dead letters (M5, acknowledge; D8, the
+ * unsent dead letters). */
 MUST_CHECK bool database_ack_sent(struct database *database, struct err *err);
 
 /* --until-end: the database has all that the job shall read, and nothing waits for a dead letter or

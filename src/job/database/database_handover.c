@@ -179,6 +179,13 @@ static bool sharing_start_read(struct database *database, struct sharing_start *
         !postgres_job_read_inputs(postgres, job, &start->job, &start->alone, err)) {
         return false;
     }
+    if (start->job.has_unsent) {
+        return err_set(
+            err, ERR_DECISION, 0,
+            "the job has run without group.share, and Kafka may lack the dead letters of "
+            "its last batch. Finish that first, with the ledger that it had: %s",
+            advice_command("--until-end --set group.share=false").text);
+    }
     return postgres_offset_read(postgres, job, &start->found, err);
 }
 

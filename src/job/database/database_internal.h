@@ -4,6 +4,7 @@
  *     database_jobs.c      other jobs that fill the same database
  *     database_rows.c      a batch's rows, table by table
  *     database_take_back.c a batch that the database refuses is staged again
+ *     database_unsent.c    the job's row lists dead letters until Kafka has them
  *     database_limit.c     smaller queries, when a batch is too large
  *     database_shared.c    a member's partitions, and its batch
  *     database_entries.c   what a member sets aside, sends as dead letters, and retries
@@ -49,6 +50,7 @@ struct database {
     bool is_altered_for_staged;
     bool has_changed_column; /* a column of the batch's rows is gone, or has another type */
     bool has_noted_tables;
+    bool may_list_unsent;  /* the job's row may have a list of dead letters */
     int64_t watch_ms;      /* job clock: when database_watch_group is due next */
     size_t watched_inputs; /* how many partitions the job had at its last look */
     bool has_seen_jobs;    /* it has looked for another job that is ahead */
@@ -136,6 +138,18 @@ void database_limit_learn(struct database *database, int64_t began_ms, bool is_w
 
 /* Between two transactions: writes the topics that aren't `is_published` to oncesink_source. */
 MUST_CHECK bool database_publish_sources(struct database *database, struct err *err);
+
+/* ---- database_unsent.c ---- */
+
+/* In the batch's transaction: its postgres_job.unsent, which the caller frees. */
+MUST_CHECK bool database_unsent_list(struct database *database, char **list_out, struct err *err);
+
+/* Deletes the row's list if Kafka has these dead letters, and no batch is planned whose COMMIT would
+ * replace the list. A failure is ignored: dead letters come twice only if the ledger is lost too. */
+void database_unsent_ack(struct database *database);
+
+/* For retry_source.load_unsent. */
+MUST_CHECK bool database_unsent_load(struct job *job, char **list_out, struct err *err);
 
 /* ---- database_shared.c ---- */
 

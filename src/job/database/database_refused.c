@@ -11,6 +11,7 @@
 #include "job/core/job_internal.h"
 #include "job/core/topics_outputs.h"
 #include "job/stage/pipeline.h"
+#include "ledger/ledger_database.h"
 #include "ledger/ledger_edit.h"
 #include "table/target/target_begin.h"
 
@@ -439,15 +440,20 @@ static bool refused_choose_partitions(struct database_refused *refused, struct e
 struct storing {
     const struct database_refused *refused;
     int64_t wall_ms;
+    char stamp[STAMP_SIZE];
 };
 
+/* A backup of the ledger from before this transaction lacks the refused rows. With the batch's old
+ * stamp, that backup would take the committed batch for its own, and never send their dead
+ * letters. */
 static bool refused_put(void *arg, struct err *err)
 {
-    const struct storing *storing = arg;
+    struct storing *storing = arg;
     const struct database_refused *refused = storing->refused;
     const struct job *job = refused->job;
 
-    return ledger_refused_put(job->runtime.ledger, &job->active.plan, refused->rows, refused->count,
+    return ledger_database_restamp(job->runtime.ledger, storing->stamp, err) &&
+           ledger_refused_put(job->runtime.ledger, &job->active.plan, refused->rows, refused->count,
                               storing->wall_ms, err);
 }
 
@@ -473,6 +479,7 @@ bool database_refused_store(struct database_refused *refused, struct err *err)
     if (!ok) {
         return false;
     }
+    memcpy(outbox->rows.stamp, storing.stamp, STAMP_SIZE);
     for (size_t i = 0; sends && i < refused->count; i++) {
         ledger_refused_error_record(&refused->rows[i], storing.wall_ms, outbox);
     }

@@ -44,7 +44,7 @@ MUST_CHECK bool database_refused_add_table(struct database_refused *refused, con
                                            struct err *err);
 
 /* When this returns true, the ledger's disk has the refused rows, with what a retry needs, and the
- * outbox has their dead letters, if the job sends any. */
+ * outbox has their dead letters, if the job sends any. The batch has a new stamp. */
 MUST_CHECK bool database_refused_store(struct database_refused *refused, struct err *err);
 
 /* Gives each row of output.table its record. `batch` has the ranges of `records`. */

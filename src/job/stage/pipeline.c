@@ -279,9 +279,8 @@ bool pipeline_keep_record(const struct pipeline *pipeline, const struct batch *b
     return false;
 }
 
-/* A record that is set aside goes to its dead-letter topic, with the reason. A sample's record
- * shows what the pipeline saw, also with on.bad.record = keep. */
-static void add_error_records(const struct pipeline *pipeline, const struct batch_run *run)
+/* A sample's record shows what the pipeline saw, also with on.bad.record = keep. */
+void pipeline_add_dead_letters(const struct pipeline *pipeline, const struct batch_run *run)
 {
     const struct batch *batch = run->batch;
 
@@ -357,7 +356,7 @@ bool pipeline_run(const struct config *config, struct ledger *ledger, struct pip
     }
     warn_of_framing(run);
     if (run->batch->definition.on_bad_record != ON_BAD_RECORD_KEEP || batch_run_is_sample(run)) {
-        add_error_records(pipeline, run);
+        pipeline_add_dead_letters(pipeline, run);
     }
     return true;
 }

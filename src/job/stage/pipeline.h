@@ -72,4 +72,8 @@ struct bytes pipeline_name_input(struct bytes headers, const char *topic, int32_
 bool pipeline_keep_record(const struct pipeline *pipeline, const struct batch *batch,
                           struct records *records, size_t index, struct input_record *kept_out);
 
+/* The end of pipeline_run: each record that is set aside goes to its dead-letter topic, with the
+ * reason. */
+void pipeline_add_dead_letters(const struct pipeline *pipeline, const struct batch_run *run);
+
 #endif

@@ -222,7 +222,7 @@ static bool staging_run(struct staging *staging, struct err *err)
     struct batch_sql *sql = &active->plan.sql;
     int64_t began_ms = clock_monotonic_ms();
 
-    staging->run.batch = staging->retry == NULL ? &active->plan : retry_batch(staging->retry);
+    staging->run.batch = staging->retry == NULL ? &active->plan : &staging->retry->from;
     staging->run.records = &active->records;
     staging->run.outbox = &active->outbox;
     staging->run.limit = active->records.count;
@@ -230,7 +230,8 @@ static bool staging_run(struct staging *staging, struct err *err)
     free(staging->partitions);
     staging->partitions = stage_count_partitions(job, &staging->run.batch->definition);
     staging->run.partitions = staging->partitions;
-    staging->runs_pipeline = staging->is_idle || staging->run.limit > 0;
+    staging->runs_pipeline = (staging->is_idle || staging->run.limit > 0) &&
+                             (staging->retry == NULL || !staging->retry->is_unsent);
     if (staging->runs_pipeline && !(pipeline_run(job->runtime.config, job->runtime.ledger,
                                                  job->pipeline, &staging->run, err) &&
                                     batch_run_is_done(&staging->run, err))) {

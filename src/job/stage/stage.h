@@ -75,11 +75,15 @@ MUST_CHECK bool stage_pause_check(struct job *job, struct err *err);
 
 /* ── stage_retry.c: records that were set aside ──────────────────────────────────────────────── */
 
-/* Fills job->retries: a person wants some to go through the pipeline again. */
+/* Fills job->retries: a person wants some to go through the pipeline again, or a lost ledger may
+ * not have sent their dead letters. */
 MUST_CHECK bool stage_retry_open(struct job *job, struct err *err);
 
-/* Where they wait. The calls are like ledger_refused_load and ledger_retry_load. */
+/* Where they wait. Only load_records is required. */
 struct retry_source {
+    /* The list of dead letters that a lost ledger may not have sent (ledger_unsent.h), which the
+     * caller frees. *list_out stays if there is none. */
+    bool (*load_unsent)(struct job *job, char **list_out, struct err *err);
     bool (*load_rows)(struct job *job, bool (*take)(void *arg, int64_t id, struct rows *one),
                       void *arg, struct err *err);
     bool (*load_records)(struct job *job,
@@ -87,7 +91,13 @@ struct retry_source {
                          void *arg, struct err *err);
 };
 
-extern const struct retry_source RETRY_FROM_LEDGER;
+/* For a source that is the ledger: ledger_refused_load and ledger_retry_load. */
+bool stage_retry_load_rows(struct job *job, bool (*take)(void *arg, int64_t id, struct rows *one),
+                           void *arg, struct err *err);
+bool stage_retry_load_records(struct job *job,
+                              bool (*take)(void *arg, int64_t id,
+                                           const struct ledger_record *record),
+                              void *arg, struct err *err);
 
 /* Plans a batch of them: phase PLANNED. If there are none any more, job->retries is false. */
 MUST_CHECK bool stage_plan_retry(struct job *job, const struct retry_source *source,

@@ -4,6 +4,8 @@
 #define STAGE_INTERNAL_H
 
 #include "job/core/job_internal.h"
+#include "job/core/range_reader.h"
+#include "table/row/later_events.h"
 
 struct staging {
     struct job *job;
@@ -78,8 +80,23 @@ MUST_CHECK bool staging_check_drift(const struct staging *staging, struct err *e
 
 /* ---- stage_retry.c ---- */
 
-/* The ranges that its records came from. */
-const struct batch *retry_batch(const struct retry *retry);
+struct retry {
+    struct batch from; /* what the pipeline sees */
+    int64_t *rows;     /* their ids in the source */
+    size_t count;
+    size_t strange; /* records of topics that the job doesn't read */
+    bool has_rows;  /* and no records */
+    bool is_unsent; /* the batch only sends dead letters, and its outbox is complete */
+    struct later_events later;
+};
+
+/* The batch's last range, or a new one after it: the records come sorted. */
+struct range *retry_add_range(struct batch *batch, uint32_t input, int32_t partition);
+
+/* The range's partition, from the range's first record up to where the job is. `is_needed` false
+ * gives an empty span. */
+MUST_CHECK bool retry_find_span(struct job *job, const struct batch *from, size_t index,
+                                bool is_needed, struct range_span *span_out, struct err *err);
 
 /* After RUN_NEEDS_LATER_EVENTS: reads the events that came after the retried ones. */
 MUST_CHECK bool retry_read_later(struct staging *staging, struct err *err);
@@ -91,6 +108,12 @@ void retry_tell(const struct retry *retry);
 MUST_CHECK bool retry_store(const struct staging *staging, struct err *err);
 void retry_free(struct retry *retry); /* accepts NULL */
 
+/* ---- stage_unsent.c ---- */
+
+/* Plans the batch that sends the dead letters of that list (ledger_unsent.h): phase PLANNED.
+ * ERR_DECISION: a record can't be read any more, and on.data.loss doesn't accept that. */
+MUST_CHECK bool stage_plan_unsent(struct job *job, const char *list, struct err *err);
+
 /* ---- stage_outputs.c ---- */
 
 /* [txn] Finds each row's output. The topics that rows have named so far are in the definition.
@@ -101,7 +124,7 @@ MUST_CHECK bool staging_find_outputs(struct staging *staging, struct err *err);
 void staging_name_topics(struct topics *topics, const struct strlist *names);
 
 /* The brokers tell about the unknown topics, and their partitions are looked through as at a start.
- */
+ * The outbox notes the names that Kafka refuses. */
 MUST_CHECK bool staging_learn_topics(struct staging *staging, struct err *err);
 
 /* Tells the outputs whether rows go there. */

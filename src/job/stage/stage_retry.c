@@ -24,30 +24,20 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "job/core/keeper.h"
-#include "job/core/range_reader.h"
 #include "job/core/topics_inputs.h"
 #include "job/stage/batch_load.h"
 #include "job/stage/pipeline.h"
 #include "kafka/list_offsets.h"
 #include "kafka/record_headers.h"
 #include "ledger/ledger_refused.h"
+#include "ledger/ledger_unsent.h"
 #include "table/row/exclusion.h"
-#include "table/row/later_events.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 /* Writing a table takes locks of PostgreSQL until the transaction ends, and it has few. */
 enum { RETRY_TABLES_MAX = 64 };
-
-struct retry {
-    struct batch from; /* what the pipeline sees */
-    int64_t *rows;     /* their ids in the source */
-    size_t count;
-    size_t strange; /* records of topics that the job doesn't read */
-    bool has_rows;  /* and no records */
-    struct later_events later;
-};
 
 void retry_free(struct retry *retry)
 {
@@ -57,11 +47,6 @@ void retry_free(struct retry *retry)
         free(retry->rows);
         free(retry);
     }
-}
-
-const struct batch *retry_batch(const struct retry *retry)
-{
-    return &retry->from;
 }
 
 struct loading {
@@ -81,8 +66,7 @@ static void retry_note(struct retry *retry, int64_t row)
 
 /* ---- records ---- */
 
-/* The last range, or a new one after it: the records are sorted. */
-static struct range *range_for(struct batch *batch, uint32_t input, int32_t partition)
+struct range *retry_add_range(struct batch *batch, uint32_t input, int32_t partition)
 {
     struct range *last = batch->range_count == 0 ? NULL : &batch->ranges[batch->range_count - 1];
 
@@ -107,7 +91,7 @@ static bool loading_take_record(void *arg, int64_t row, const struct ledger_reco
         retry->strange++;
         return true;
     }
-    range = range_for(batch, (uint32_t)input, record->partition);
+    range = retry_add_range(batch, (uint32_t)input, record->partition);
     if (record->offset < range->until) {
         return true; /* it was set aside twice, and the next batch has the other one */
     }
@@ -145,10 +129,8 @@ bool stage_reload_retried(struct job *job, struct batch *from, struct records *r
     return ok;
 }
 
-/* The range's partition, from the range's first record up to where the job is. `is_needed` false
- * gives an empty span. */
-static bool retry_find_span(struct job *job, const struct batch *from, size_t index, bool is_needed,
-                            struct range_span *span_out, struct err *err)
+bool retry_find_span(struct job *job, const struct batch *from, size_t index, bool is_needed,
+                     struct range_span *span_out, struct err *err)
 {
     const struct range *range = &from->ranges[index];
     const struct patience patience = stage_patience(job);
@@ -303,7 +285,10 @@ static bool loading_take_row(void *arg, int64_t id, struct rows *one)
 
 bool stage_retry_open(struct job *job, struct err *err)
 {
-    if (!ledger_retry_has(job->runtime.ledger, LEDGER_RETRY_WANTED, &job->retries, err)) {
+    bool has_unsent = false;
+
+    if (!ledger_retry_has(job->runtime.ledger, LEDGER_RETRY_WANTED, &job->retries, err) ||
+        !ledger_unsent_is_due(job->runtime.ledger, &has_unsent, err)) {
         return false;
     }
     if (job->retries && job->topics.keeper->shares_inputs) {
@@ -311,25 +296,23 @@ bool stage_retry_open(struct job *job, struct err *err)
                     "group.share can do");
         job->retries = false;
     }
+    job->retries |= has_unsent && !job->topics.keeper->shares_inputs;
     return true;
 }
 
-static bool ledger_load_rows(struct job *job, bool (*take)(void *arg, int64_t id, struct rows *one),
-                             void *arg, struct err *err)
+bool stage_retry_load_rows(struct job *job, bool (*take)(void *arg, int64_t id, struct rows *one),
+                           void *arg, struct err *err)
 {
-    return job->database == NULL || ledger_refused_load(job->runtime.ledger, take, arg, err);
+    return ledger_refused_load(job->runtime.ledger, take, arg, err);
 }
 
-static bool ledger_load_records(struct job *job,
-                                bool (*take)(void *arg, int64_t id,
-                                             const struct ledger_record *record),
-                                void *arg, struct err *err)
+bool stage_retry_load_records(struct job *job,
+                              bool (*take)(void *arg, int64_t id,
+                                           const struct ledger_record *record),
+                              void *arg, struct err *err)
 {
     return ledger_retry_load(job->runtime.ledger, LEDGER_RETRY_WANTED, take, arg, err);
 }
-
-const struct retry_source RETRY_FROM_LEDGER = {.load_rows = ledger_load_rows,
-                                               .load_records = ledger_load_records};
 
 /* The records after the first `count` wait for a later batch. */
 static void loading_cut(struct loading *loading, size_t count)
@@ -373,7 +356,7 @@ static bool loading_translate(struct loading *loading, struct job *job, struct e
 static bool loading_run(struct loading *loading, struct job *job, const struct retry_source *source,
                         struct err *err)
 {
-    if (!source->load_rows(job, loading_take_row, loading, err)) {
+    if (source->load_rows != NULL && !source->load_rows(job, loading_take_row, loading, err)) {
         return false;
     }
     loading->retry->has_rows = loading->retry->count > 0;
@@ -384,7 +367,7 @@ static bool loading_run(struct loading *loading, struct job *job, const struct r
            loading_read_originals(loading, job, err) && loading_translate(loading, job, err);
 }
 
-bool stage_plan_retry(struct job *job, const struct retry_source *source, struct err *err)
+static bool retry_plan(struct job *job, const struct retry_source *source, struct err *err)
 {
     const struct rate_split split =
         plan_split(&job->planner, &job->planner.estimate, clock_now_ms(&job->runtime.clock));
@@ -429,6 +412,18 @@ bool stage_plan_retry(struct job *job, const struct retry_source *source, struct
     return true;
 }
 
+bool stage_plan_retry(struct job *job, const struct retry_source *source, struct err *err)
+{
+    char *unsent = NULL;
+    bool ok = source->load_unsent == NULL || source->load_unsent(job, &unsent, err);
+
+    if (ok) {
+        ok = unsent != NULL ? stage_plan_unsent(job, unsent, err) : retry_plan(job, source, err);
+    }
+    free(unsent);
+    return ok;
+}
+
 const int64_t *stage_retried(const struct job *job, size_t *count_out)
 {
     const struct retry *retry = job->staging->retry;
@@ -443,6 +438,11 @@ bool retry_store(const struct staging *staging, struct err *err)
     const struct retry *retry = staging->retry;
     int64_t batch = job->active.plan.number;
 
+    if (retry->is_unsent) {
+        return runtime_event(&job->runtime, EVENT_OPERATOR, batch, err,
+                             "%zu dead letters that a lost ledger may not have sent are sent again",
+                             job->active.outbox.count);
+    }
     if (!ledger_retry_done(job->runtime.ledger, batch, retry->rows, retry->count, err)) {
         return false;
     }

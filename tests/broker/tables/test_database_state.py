@@ -1,6 +1,8 @@
 """A job that fills only a database has more state than its offsets (D5): the ways out keep it, or say what is lacking."""
 
 import contextlib
+import json
+import re
 import sqlite3
 
 import pytest
@@ -169,3 +171,97 @@ def test_a_database_that_lacks_only_a_retry_gets_it_again(new_case, database, mo
     story.run(77)
     story.do("rewind", "--to-batch", 2)
     assert story.table() == [1, 10]
+
+
+# ---- D8, the unsent dead letters ----
+
+def letters(story):
+    return [value for _, value in story.case.read("error")]
+
+
+def die_at(story, failpoint):
+    assert story.service.run("--until-end", failpoint=f"{failpoint}:kill") == -9, story.service.log_tail()
+
+
+def die_after_commit(story, *values):
+    story.case.feed(*((None, {"a": value}) for value in values))
+    die_at(story, "database-after-commit")
+    assert letters(story) == []
+
+
+@pytest.mark.parametrize("sql, mode", [(STRICT, "idempotent"), (None, "transactional")], ids=["records", "rows"])
+def test_dead_letters_outlive_two_lost_ledgers(new_case, database, sql, mode):
+    """The second ledger is lost just before it sends them. The SQL's count shows a run without records."""
+    story = Story(new_case, database, sql and sql + "INSERT INTO db.t (a) SELECT -count(*) FROM batch;", **MODES[mode])
+    die_after_commit(story, 1, 10, 2, 11)
+    for _ in range(2):
+        story.lose_ledger()
+        story.do("rebuild")
+        die_at(story, "database-after-commit")
+    assert story.table() == [-2] * bool(sql) + [1, 2]
+    assert [re.search(r'"a": ?"?(\d+)', letter)[1] for letter in letters(story)] == ["10", "11"]
+    story.lose_ledger()     # Kafka has them now
+    story.do("rebuild")
+    story.run()
+    assert len(letters(story)) == 2
+
+
+def test_a_dead_letter_that_came_twice_is_retried_once(new_case, database):
+    story = Story(new_case, database, STRICT)
+    story.add(1)
+    story.back_up_ledger()
+    story.case.feed((None, {"a": 10}))
+    die_at(story, "settle-after-commit")
+    story.restore_ledger()
+    story.do("reconcile")
+    story.retry("--record", story.errors)
+    story.run()
+    assert letters(story) == ['{"a": 10}'] * 2
+    story.mend()
+    story.do("retry", "--record", story.errors)
+    assert story.table() == [1, 10]
+
+
+def test_a_backup_from_before_a_row_was_refused_is_stale(new_case, database):
+    story = Story(new_case, database, None)
+    story.case.feed((None, {"a": 1}), (None, {"a": 10}))
+    die_at(story, "stage-after-commit")
+    story.back_up_ledger()
+    die_at(story, "database-after-commit")
+    story.restore_ledger()
+    story.run(77)
+    story.do("reconcile")
+    assert story.table() == [1] and len(letters(story)) == 1
+
+
+def test_a_person_decides_about_unsent_dead_letters_that_can_not_be_sent(new_case, database):
+    story = Story(new_case, database, STRICT)
+    die_after_commit(story, 10, 1, 11)
+    story.lose_ledger()
+    story.do("rebuild")
+    story.case.topics("delete_records", before={f"{story.case.name}-in": {"0": 1}})
+    story.run(77)
+    assert "that topic no longer has them" in story.service.log()
+    assert story.service.run("--until-end", "-X", "on.data.loss=continue") == 0, story.service.log_tail()
+    assert story.table() == [1] and letters(story) == ['{"a": 11}']
+
+
+def test_a_job_is_not_shared_before_its_dead_letters_are_sent(new_case, database):
+    story = Story(new_case, database, STRICT, **MODES["transactional"])
+    die_after_commit(story, 1, 10)
+    story.lose_ledger()
+    story.do("rebuild")
+    assert story.service.run("--until-end", "-X", "group.share=true", "-X", "ledger.path=member.db") == 77
+    assert "Kafka may lack the dead letters" in story.service.log()
+    assert story.table() == [1] and letters(story) == ['{"a": 10}']
+
+
+def test_a_dead_letter_that_is_sent_again_lacks_excluded_fields(new_case, database):
+    story = Story(new_case, database, None, **{"output.table.exclude": "card"})
+    database.run("ALTER TABLE t ADD PRIMARY KEY (a), ADD note text")
+    story.case.feed((None, {"a": 1}), (None, {"note": "no key", "card": "secret"}))
+    die_at(story, "database-after-commit")
+    story.lose_ledger()
+    story.do("rebuild")
+    assert story.table() == [1]
+    assert [json.loads(letter) for letter in letters(story)] == [{"note": "no key"}]

@@ -4,6 +4,7 @@
  *     where the job began     the row has it, too
  *     what was retried        the row only tells up to which batch that may have happened
  *     the tables' forms       the row has them, or upgrade_job_row finds them
+ *     unsent dead letters     the row lists them, and the next start sends them (D8)
  *     tables that SQL reads   a person must fill them
  *
  * What can't be brought back is told on stderr. */
@@ -14,6 +15,7 @@
 #include "ledger/ledger_database.h"
 #include "ledger/ledger_edit.h"
 #include "ledger/ledger_form.h"
+#include "ledger/ledger_unsent.h"
 #include "ledger/upgrade.h"
 #include "table/target/target.h"
 
@@ -138,8 +140,7 @@ bool reconstruct_follow_database(struct reconstruct *it, struct err *err)
     it->verdict = it->is_lost ? "lost" : "stale";
     snprintf(it->words, sizeof(it->words),
              "the job goes on after batch %" PRId64 ", the last one that the database has. So no "
-             "row is written twice; dead-letter topics may lack records of that batch, and get "
-             "those of later ones twice",
+             "row is written twice; dead letters of that batch and of later ones may come twice",
              found);
     return true;
 }
@@ -156,6 +157,8 @@ bool reconstruct_put_database(const struct reconstruct *it, int64_t settled, str
     bool ok = ledger_database_put(survey->ledger, &found->written, err) &&
               (survey->database.verdict == ROWS_BEHIND ||
                ledger_database_catch_up(survey->ledger, &catch_up, err)) &&
+              (survey->database.verdict == ROWS_BEHIND || !found->has_unsent ||
+               ledger_unsent_make_due(survey->ledger, found->written.batch, err)) &&
               ledger_database_go_back(survey->ledger, found->written.batch, err) &&
               (survey->forms == NULL || ledger_form_import(survey->ledger, survey->forms, err));
 
