@@ -42,8 +42,8 @@ MUST_CHECK bool create_topic_ask_inputs(rd_kafka_t *admin, const struct config *
                                         const struct patience *patience,
                                         struct replication *most_out, struct err *err);
 
-/* As create_topic, for a topic that is there and gets more partitions. One that has them already stays as
- * it is. */
+/* As create_topic, for a topic that is there and gets more partitions. One that has them already
+ * stays as it is. */
 MUST_CHECK bool create_topic_partitions(rd_kafka_t *admin, const char *topic, int32_t partitions,
                                         const struct patience *patience, struct err *err);
 

@@ -64,8 +64,8 @@ void ledger_database_pack_rows(struct rows *rows);
  * stage their batch (ledger_stage). */
 MUST_CHECK bool ledger_database_put_rows(struct ledger *ledger, struct rows *rows, struct err *err);
 
-/* [txn] Gives the staged batch a new stamp. The database must not have the batch, nor a COMMIT of it
- * in flight. */
+/* [txn] Gives the staged batch a new stamp. The database must not have the batch, nor a COMMIT of
+ * it in flight. */
 MUST_CHECK bool ledger_database_restamp(struct ledger *ledger, char stamp_out[STAMP_SIZE],
                                         struct err *err);
 

@@ -1,9 +1,9 @@
-/* The list of a batch's dead letters, which the job's row in PostgreSQL has until Kafka has them (D8,
- * the unsent dead letters). Main thread.
+/* The list of a batch's dead letters, which the job's row in PostgreSQL has until Kafka has them
+ * (D8, the unsent dead letters). Main thread.
  *
- * The list is base64 of its size (a varint) and one lz4 block. The block has six texts for each dead
- * letter, in the order of struct unsent_letter, each with a zero byte at its end. It outlives an
- * upgrade, so that layout must stay readable. */
+ * The list is base64 of its size (a varint) and one lz4 block. The block has six texts for each
+ * dead letter, in the order of struct unsent_letter, each with a zero byte at its end. It outlives
+ * an upgrade, so that layout must stay readable. */
 #ifndef LEDGER_UNSENT_H
 #define LEDGER_UNSENT_H
 

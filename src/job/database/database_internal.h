@@ -144,8 +144,9 @@ MUST_CHECK bool database_publish_sources(struct database *database, struct err *
 /* In the batch's transaction: its postgres_job.unsent, which the caller frees. */
 MUST_CHECK bool database_unsent_list(struct database *database, char **list_out, struct err *err);
 
-/* Deletes the row's list if Kafka has these dead letters, and no batch is planned whose COMMIT would
- * replace the list. A failure is ignored: dead letters come twice only if the ledger is lost too. */
+/* Deletes the row's list if Kafka has these dead letters, and no batch is planned whose COMMIT
+ * would replace the list. A failure is ignored: dead letters come twice only if the ledger is lost
+ * too. */
 void database_unsent_ack(struct database *database);
 
 /* For retry_source.load_unsent. */

@@ -5,10 +5,10 @@
 
 #include "job/core/topics.h"
 
-/* Makes the topic, with as many partitions and replicas as any input that goes to it. If only one goes
- * there, it also gets what was set for that one: cleanup.policy, retention.ms, max.message.bytes.
- * Does nothing without the setting, or while no such input is there. ERR_DECISION: it can't be
- * made. */
+/* Makes the topic, with as many partitions and replicas as any input that goes to it. If only one
+ * goes there, it also gets what was set for that one: cleanup.policy, retention.ms,
+ * max.message.bytes. Does nothing without the setting, or while no such input is there.
+ * ERR_DECISION: it can't be made. */
 MUST_CHECK bool create_output(struct topics *topics, const char *topic, struct err *err);
 
 /* The same for each output of the next definition that isn't there, and with

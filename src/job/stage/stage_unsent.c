@@ -1,5 +1,5 @@
-/* Sends the dead letters of the database's last batch, which a lost ledger may not have sent (D8, the
- * unsent dead letters).
+/* Sends the dead letters of the database's last batch, which a lost ledger may not have sent (D8,
+ * the unsent dead letters).
  *
  *     the list in the job's row ─► its records are read from the inputs ─► a batch without ranges
  *     sets them aside for the same reasons ─► staged and delivered like a retry

@@ -4,7 +4,7 @@
  *     where the job began     the row has it, too
  *     what was retried        the row only tells up to which batch that may have happened
  *     the tables' forms       the row has them, or upgrade_job_row finds them
- *     unsent dead letters     the row lists them, and the next start sends them (D8)
+ *     unsent dead letters     the row lists them, and the next start sends them
  *     tables that SQL reads   a person must fill them
  *
  * What can't be brought back is told on stderr. */
