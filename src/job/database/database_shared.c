@@ -242,6 +242,7 @@ bool database_ack_sent(struct database *database, struct err *err)
                  group_offset_of(database, range) == range->until;
     }
     postgres_wait_with(database->postgres, delivery_patience(&database->job->delivery));
+    database_unsent_ack(database);
     ok = !is_due ||
          (failpoint("database-before-note", err) && database_try(database, ack_attempt, sent, err));
     shared_offsets_deinit(sent);

@@ -89,7 +89,7 @@ bool topic_refuse_damage(const struct ledger_topic *it, struct err *err)
 /* The open segment is never compacted, and each start reads it. */
 static bool start_create_topic(struct ledger_topic *it, struct err *err)
 {
-    const struct new_topic wanted = {
+    struct new_topic wanted = {
         .name = it->name,
         .partitions = 1,
         .replicas = (int32_t)it->config->output_replicas,
@@ -97,7 +97,8 @@ static bool start_create_topic(struct ledger_topic *it, struct err *err)
         .setting_count = 2,
     };
 
-    if (!create_topic(it->admin, &wanted, &it->patience, err) ||
+    if (!create_topic_ask_inputs(it->admin, it->config, &it->patience, &wanted.inputs, err) ||
+        !create_topic(it->admin, &wanted, &it->patience, err) ||
         !topic_await(it, TOPIC_MISSING_MS, err)) {
         return err->cause == RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED
                    ? topic_refuse_right(it, "Create", err)
