@@ -13,13 +13,16 @@
  * too, some may be in the file already. Then all pages are compared.
  *
  * Both files are read through SQLite's own handles: closing another one would drop its locks. While
- * the thread syncs, the main thread touches nothing here. */
+ * the thread syncs, the main thread touches nothing here but `reading_ms`. */
 #include "ledger/ledger_pages.h"
 
+#include "base/clamp.h"
+#include "base/clock.h"
 #include "base/mem.h"
 #include "ledger/ledger_internal.h"
 
 #include <assert.h>
+#include <stdatomic.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -30,6 +33,7 @@ enum {
     FRAME_HEADER_BYTES = 24,
     FRAME_PAGES_AT = 4,
     PIN_WAIT_MS = 10000,
+    READ_MS_MAX = 1000, /* a read that takes longer may hang */
 };
 
 struct page_place {
@@ -57,7 +61,9 @@ struct ledger_pages {
     uint32_t sent_pages; /* 0 = all pages must be compared */
     uint8_t salt[WAL_SALT_BYTES];
 
-    struct page_place *places; /* during a sync */
+    struct page_place *places;      /* during a sync */
+    atomic_int_fast64_t reading_ms; /* CLOCK_MONOTONIC: a page's read has begun; 0 = none has */
+    int64_t send_ms;                /* for ledger_pages_take_send_ms */
     bool is_sent;
     struct err err; /* why it isn't */
 };
@@ -89,18 +95,23 @@ static uint32_t frame_number_at(const uint8_t *at)
 bool ledger_changes_read(const struct ledger_changes *changes, size_t index, uint32_t *page_out,
                          void *bytes_out, struct err *err)
 {
-    const struct ledger_pages *pages = changes->from;
+    struct ledger_pages *pages = changes->from;
     const struct page_place *place = &pages->places[index];
     const uint32_t size = pages->head.page_size;
+    bool ok;
 
     assert(index < changes->count);
     *page_out = place->page;
+    atomic_store(&pages->reading_ms, clock_monotonic_ms());
     if (place->frame == 0) {
-        return pages_read_at(pages->file, bytes_out, size, (int64_t)(place->page - 1) * size, true,
-                             err);
+        ok = pages_read_at(pages->file, bytes_out, size, (int64_t)(place->page - 1) * size, true,
+                           err);
+    } else {
+        ok = pages_read_at(pages->wal, bytes_out, size,
+                           frame_offset(pages, place->frame) + FRAME_HEADER_BYTES, false, err);
     }
-    return pages_read_at(pages->wal, bytes_out, size,
-                         frame_offset(pages, place->frame) + FRAME_HEADER_BYTES, false, err);
+    atomic_store(&pages->reading_ms, 0);
+    return ok;
 }
 
 static bool pages_check_salt(struct ledger_pages *pages, struct err *err)
@@ -172,6 +183,7 @@ static bool pages_list_places(struct ledger_pages *pages, size_t *count_out, str
 void ledger_pages_send(struct ledger_pages *pages, sqlite3_file *wal)
 {
     struct ledger_changes changes = {.from = pages};
+    const int64_t begun_ms = clock_monotonic_ms();
 
     if (pages == NULL || !pages->is_owed) {
         return;
@@ -182,6 +194,7 @@ void ledger_pages_send(struct ledger_pages *pages, sqlite3_file *wal)
     changes.head = pages->head;
     pages->is_sent =
         pages->is_sent && pages->replica->send(pages->replica->arg, &changes, &pages->err);
+    pages->send_ms += pages->is_sent ? clock_monotonic_ms() - begun_ms : 0;
     free(pages->places);
     pages->places = NULL;
 }
@@ -203,7 +216,11 @@ bool ledger_pages_are_owed(const struct ledger_pages *pages)
 void ledger_pages_wait(struct ledger *ledger, int64_t waited_ms)
 {
     const struct ledger_replica *replica = ledger->pages->replica;
+    const int64_t reading_ms = atomic_load(&ledger->pages->reading_ms);
 
+    if (reading_ms > 0 && clock_monotonic_ms() - reading_ms > READ_MS_MAX) {
+        return;
+    }
     ledger->is_waiting = true;
     replica->wait(replica->arg, waited_ms);
     ledger->is_waiting = false;
@@ -233,6 +250,28 @@ bool ledger_pages_conclude(struct ledger *ledger, struct err *err)
 }
 
 /* ---- a commit ---- */
+
+/* SQLite counts a page when it writes the page into the WAL. If that fails, so does the commit. */
+int64_t ledger_pages_count_bytes(struct ledger *ledger)
+{
+    int64_t all = INT32_MAX;
+    struct err ignored;
+    int written = 0;
+    int unused;
+
+    sqlite3_db_cacheflush(ledger->db);
+    sqlite3_db_status(ledger->db, SQLITE_DBSTATUS_CACHE_WRITE, &written, &unused, true);
+    (void)!ledger_ask(ledger, &all, &ignored, "PRAGMA page_count");
+    return clamp(written, 0, all) * ledger->page_size;
+}
+
+int64_t ledger_pages_take_send_ms(struct ledger *ledger)
+{
+    const int64_t send_ms = ledger->pages->send_ms;
+
+    ledger->pages->send_ms = 0;
+    return send_ms;
+}
 
 /* We have the write lock. So the pin is older than our frames. */
 bool ledger_pages_prepare(struct ledger *ledger, struct err *err)

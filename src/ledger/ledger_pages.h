@@ -26,8 +26,8 @@ struct ledger_replica {
     bool (*send)(void *arg, const struct ledger_changes *changes, struct err *err);
     /* `send` has failed with `err`. True: it gets the same changes again. */
     bool (*mend)(void *arg, struct err *err);
-    /* Is called every WAIT_STEP_MS while the main thread waits for `send`. Like `mend`, it must not
-     * use the ledger. */
+    /* Is called every WAIT_STEP_MS while the main thread waits for `send`, but not while the disk
+     * hangs (K15, the bad disk). Like `mend`, it must not use the ledger. */
     void (*wait)(void *arg, int64_t waited_ms);
     void *arg;
 
@@ -48,6 +48,13 @@ MUST_CHECK bool ledger_pages_sync(struct ledger *ledger, struct err *err);
 /* The same if another program has written to the ledger (K4, other programs), or if `must`. But it
  * waits neither for a lock nor for this sync. */
 void ledger_pages_renew(struct ledger *ledger, bool must);
+
+/* [txn] The bytes of the pages that have changed since the transaction began, or since the last
+ * call. A page may count several times if it has left SQLite's cache meanwhile. */
+int64_t ledger_pages_count_bytes(struct ledger *ledger);
+
+/* [txn] How long the successful calls of `send` have taken since the last call. */
+int64_t ledger_pages_take_send_ms(struct ledger *ledger);
 
 /* In `send`: reads one of the changed pages, which are in the order of their numbers. */
 MUST_CHECK bool ledger_changes_read(const struct ledger_changes *changes, size_t index,

@@ -11,6 +11,7 @@
 #include "ledger/ledger_internal.h"
 
 #include "base/wait.h"
+#include "ledger/ledger_pages.h"
 
 #include <assert.h>
 
@@ -37,6 +38,9 @@ bool ledger_begin(struct ledger *ledger, struct err *err)
         !ledger_run(ledger, err, ledger->read_only ? "BEGIN" : "BEGIN IMMEDIATE")) {
         ledger->in_transaction = false;
         return err_wrap(err, "cannot begin a transaction");
+    }
+    if (ledger->pages != NULL) {
+        (void)ledger_pages_count_bytes(ledger); /* counts from here */
     }
     ledger->identity_before = ledger->identity;
     ledger->has_savepoint = ledger->defers_sync = false;
