@@ -6,6 +6,9 @@
  * After a failure nobody knows whether it was committed. The image then has the old hashes, so the
  * next try sends the same pages again.
  *
+ * Some syncs can't be made smaller, such as the first one. If a sync runs out of time, the next
+ * producer asks for a longer transaction.timeout.ms (K14, the batch's pages).
+ *
  * writer_send runs on the ledger's thread that syncs. That thread makes no client: it fails, and
  * the main thread makes a new producer (ledger_topic.c). */
 #include "job/failover/ledger_topic_internal.h"
@@ -24,6 +27,7 @@ enum {
     REQUEST_BYTES = 900000, /* below the brokers' default limit */
     QUEUED_BYTES_MAX = 4 * 1024 * 1024,
     PAGE_KEY_SIZE = 12,
+    LONG_TIMEOUT_MS = 900000, /* the default of the brokers' transaction.max.timeout.ms */
 };
 
 struct sent_page {
@@ -61,13 +65,14 @@ void writer_close(struct page_writer *writer)
     }
 }
 
-bool writer_fence(struct ledger_topic *it, struct err *err)
+static bool writer_open(struct ledger_topic *it, int64_t timeout_ms, struct err *err)
 {
     struct page_writer *writer = &it->writer;
     const int64_t most = topic_known(it)->max_message_bytes;
     const struct client_options options = {
         .purpose = CLIENT_TRANSACTIONAL_PRODUCER,
         .transactional_id = it->name,
+        .transaction_timeout_ms = timeout_ms,
         .batch_bytes_max = most > 0 && most < REQUEST_BYTES ? (size_t)most : REQUEST_BYTES,
         .codec = "lz4",
         .delivered = writer_note_report,
@@ -76,13 +81,24 @@ bool writer_fence(struct ledger_topic *it, struct err *err)
     };
 
     writer_close(writer);
+    writer->timeout_ms = timeout_ms;
     atomic_store(&writer->is_tainted, false);
     atomic_store(&writer->is_interrupted, false);
     if (!client_new(it->config, &options, &writer->producer, err)) {
         return false;
     }
     writer->topic = rd_kafka_topic_new(writer->producer, it->name, NULL);
-    if (transaction_fence(writer->producer, &it->patience, err)) {
+    return transaction_fence(writer->producer, &it->patience, err);
+}
+
+bool writer_fence(struct ledger_topic *it, struct err *err)
+{
+    const int64_t timeout_ms = it->config->transaction_timeout_ms;
+    const bool is_long = it->writer.timeouts > 0 && timeout_ms < LONG_TIMEOUT_MS;
+
+    if (writer_open(it, is_long ? LONG_TIMEOUT_MS : timeout_ms, err) ||
+        (is_long && err->cause == RD_KAFKA_RESP_ERR_INVALID_TRANSACTION_TIMEOUT &&
+         writer_open(it, timeout_ms, err))) {
         return true;
     }
     if (err->cause != RD_KAFKA_RESP_ERR_TRANSACTIONAL_ID_AUTHORIZATION_FAILED) {
@@ -101,7 +117,7 @@ static bool writer_may_go_on(struct ledger_topic *it, const struct patience *pat
                              struct err *err)
 {
     struct page_writer *writer = &it->writer;
-    const int64_t timeout_ms = it->config->transaction_timeout_ms;
+    const int64_t timeout_ms = writer->timeout_ms;
     const int64_t now_ms = clock_monotonic_ms();
     const enum err_kind kind = client_errors_kind(writer->refusal);
 
@@ -114,7 +130,11 @@ static bool writer_may_go_on(struct ledger_topic *it, const struct patience *pat
             (int)writer->refusal, "a page was refused: %s", rd_kafka_err2str(writer->refusal));
     }
     if (now_ms - writer->begun_ms >= timeout_ms) {
-        writer->timeouts += now_ms - writer->acknowledged_ms < timeout_ms / 4;
+        /* The first one only leads to a longer timeout. The second one ends the job, so brokers
+         * that are away must not be its cause. */
+        writer->timeouts += writer->timeouts == 0
+                                ? writer->acknowledged_ms > 0
+                                : now_ms - writer->acknowledged_ms < timeout_ms / 4;
         return err_set(err, ERR_PRODUCER, 0, "no commit within %" PRId64 " ms", timeout_ms);
     }
     if (patience != NULL && patience->stopped != NULL && patience->stopped(patience->arg)) {

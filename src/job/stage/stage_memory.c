@@ -40,8 +40,11 @@ int64_t stage_sort_bytes(const struct job *job)
 
 int64_t stage_batch_bytes(const struct job *job)
 {
-    return job->runtime.config->batch_max_bytes *
-           (job->has_large_batches ? BATCH_RUN_LARGE_FACTOR : 1);
+    const int64_t for_memory = job->runtime.config->batch_max_bytes *
+                               (job->has_large_batches ? BATCH_RUN_LARGE_FACTOR : 1);
+    const int64_t for_pages = job->page_limit.input_bytes;
+
+    return for_pages > 0 && (for_memory == 0 || for_pages < for_memory) ? for_pages : for_memory;
 }
 
 void stage_make_room(struct job *job)
