@@ -124,11 +124,7 @@ static bool writer_may_go_on(struct ledger_topic *it, const struct patience *pat
     if (writer->went_back) {
         return topic_refuse_lost(it, "has lost its end, or was recreated", err);
     }
-    if (writer->refusal != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        return err_set(
-            err, kind == ERR_DECISION || kind == ERR_CONTENT ? ERR_DECISION : ERR_PRODUCER,
-            (int)writer->refusal, "a page was refused: %s", rd_kafka_err2str(writer->refusal));
-    }
+    /* Before the refusals, because librdkafka gives its records up at the same time. */
     if (now_ms - writer->begun_ms >= timeout_ms) {
         /* The first one only leads to a longer timeout. The second one ends the job, so brokers
          * that are away must not be its cause. */
@@ -136,6 +132,11 @@ static bool writer_may_go_on(struct ledger_topic *it, const struct patience *pat
                                 ? writer->acknowledged_ms > 0
                                 : now_ms - writer->acknowledged_ms < timeout_ms / 4;
         return err_set(err, ERR_PRODUCER, 0, "no commit within %" PRId64 " ms", timeout_ms);
+    }
+    if (writer->refusal != RD_KAFKA_RESP_ERR_NO_ERROR) {
+        return err_set(
+            err, kind == ERR_DECISION || kind == ERR_CONTENT ? ERR_DECISION : ERR_PRODUCER,
+            (int)writer->refusal, "a page was refused: %s", rd_kafka_err2str(writer->refusal));
     }
     if (patience != NULL && patience->stopped != NULL && patience->stopped(patience->arg)) {
         return err_set(err, ERR_STOPPED, 0, "asked to stop while a commit was under way");

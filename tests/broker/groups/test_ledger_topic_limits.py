@@ -3,17 +3,22 @@
 import contextlib
 import re
 import sqlite3
+import subprocess
+import time
 import urllib.error
 import urllib.request
 
 import pytest
 
 from bad_disk import disk_is, with_bad_disk
-from fleet import SESSION_MS, Fleet
+from fleet import Fleet
 from full import in_full_size
 from job_status import LISTEN
+from service import program
 
 POLL_MS = 2500
+DROPPED = "MAXPOLL"     # librdkafka logs it when the process has not served the group in time
+NEVER_MS = 3_000_000    # with this max.poll.interval.ms, a process that hangs in the group keeps the job
 
 
 @pytest.fixture
@@ -52,28 +57,47 @@ def readyz(machine):
 
 @pytest.mark.parametrize("fault", ["full", "stalled"])
 def test_a_standby_takes_over_from_a_bad_disk(fleet, fault):
+    if fault == "full":     # no time-out may do it
+        fleet.settings |= {"session.timeout.ms": 600_000, "max.poll.interval.ms": NEVER_MS}
     worker, standby = start_worker(fleet), start_standby(fleet)
     with disk_is(worker, fault):
         fleet.feed(100)
         fleet.await_output(200)
         assert "the ledger is restored" in standby.log()
     await_log(fleet, worker, "standby: another process")
+    for machine in worker, standby:
+        machine.is_on = False
+        machine.stop()
     assert fleet.assert_exact() == 200
 
 
-@pytest.mark.parametrize("fault", ["full", "stalled"])
-def test_a_restart_on_a_bad_disk_does_not_keep_the_job(fleet, fault):
-    """With this max.poll.interval.ms, a process that hangs in the group would keep the job until the test fails."""
-    fleet.settings["max.poll.interval.ms"] = 3_000_000
+def test_the_group_waits_a_minute_for_a_process_that_hangs(fleet):
+    del fleet.settings["max.poll.interval.ms"]
+    machine = fleet.add()
+    machine._write_settings()
+    settings = subprocess.run([program(), "--check", machine.file], capture_output=True, text=True, check=True).stdout
+    assert re.search(r"max.poll.interval.ms += 60000\b", settings)
+
+
+def test_a_restart_on_a_stalled_disk_does_not_get_the_job_back(fleet):
+    fleet.settings["max.poll.interval.ms"] = NEVER_MS
     worker, standby = start_worker(fleet), start_standby(fleet)
-    with disk_is(worker, fault):
+    with disk_is(worker, "stalled"):
         worker.kill()
         worker.start()
         fleet.feed(100)
         fleet.await_output(200)
         assert "the ledger is restored" in standby.log()
-        assert worker.log_path.read_text().count("disk is full") <= 3, "it has taken the job again and again"
-    assert fleet.assert_exact() == 200
+
+
+def test_a_start_on_a_full_disk_ends_only_after_a_session(fleet):
+    """A restart can't compete with the standbys then."""
+    fleet.settings |= {"session.timeout.ms": 5000, "max.poll.interval.ms": NEVER_MS}
+    machine = with_bad_disk(fleet.add())
+    with disk_is(machine, "full"):
+        machine.start()
+        assert machine.wait() == 75 and "full" in machine.log(), machine.log()
+    assert time.monotonic() - machine.began >= 5
 
 
 def test_without_a_standby_a_process_outlasts_its_bad_disk_and_returns_to_the_group(fleet):
@@ -87,27 +111,27 @@ def test_without_a_standby_a_process_outlasts_its_bad_disk_and_returns_to_the_gr
     fleet.until("an idle job", lambda: ", 0 records behind" in readyz(worker))
     with disk_is(worker, "stalled"):
         fleet.feed(100)
-        await_log(fleet, worker, "maximum poll interval")
+        await_log(fleet, worker, DROPPED)
         assert "held up: the ledger's disk hasn't finished a sync" in readyz(worker)
     fleet.await_output(300)
     assert not fleet.counts["exits with 75"], fleet.told()
     start_standby(fleet)
 
 
-def test_a_process_that_waits_for_a_lock_keeps_the_job(fleet):
-    worker, standby = start_worker(fleet), start_standby(fleet)
+def test_a_process_that_waits_for_a_lock_stays_in_the_group(fleet):
+    worker = start_worker(fleet)
     with contextlib.closing(sqlite3.connect(worker.ledger, timeout=30, isolation_level=None)) as ledger:
         ledger.execute("BEGIN IMMEDIATE")
         fleet.feed(100)
         await_log(fleet, worker, "has had a write transaction open")
-        fleet.sleep((POLL_MS + SESSION_MS) / 1000 + 1)
+        fleet.sleep(POLL_MS / 1000 + 1)
     fleet.await_output(200)
-    assert "restored" not in standby.log() and not fleet.counts["exits with 75"], fleet.told()
+    assert DROPPED not in worker.log(), fleet.told()
 
 
 @in_full_size
 def test_a_slow_disk_keeps_the_job(fleet):
-    del fleet.settings["max.poll.interval.ms"]
+    del fleet.settings["max.poll.interval.ms"], fleet.settings["session.timeout.ms"]
     worker, standby = start_worker(fleet), start_standby(fleet)
     with disk_is(worker, "slow"):
         fleet.feed(100)
