@@ -1,6 +1,6 @@
 """With ledger.topic, a job outlives its machines (K1 to K13 in protocol/README.md). All runs on three brokers, behind a proxy.
 
-The campaign draws its faults from a seed, which it prints: ONCESINK_SEED=N runs it again. It has 12 faults in CI, 36 with
+The campaign draws its faults from a seed, which it prints: ONCESINK_SEED=N runs it again. It has 13 faults in CI, 36 with
 ONCESINK_FULL=1, and 200 with ONCESINK_SOAK=1. ONCESINK_FAULTS=N sets their number.
 
 The tests of skipped markers fail with a Kafka that has mended KAFKA-20734, as those in test_skipped_markers.py do.
@@ -17,6 +17,7 @@ import time
 import pytest
 
 from ask import partitions
+from bad_disk import disk_is, with_bad_disk
 from cluster import Cluster
 from fleet import SESSION_MS, Fleet
 from full import FULL, SOAK
@@ -25,8 +26,8 @@ from seed import new_seed
 from trouble import Trouble, await_true, make_internal_topics
 from wire import Error, asked, body_of, errors, fence, is_commit, produced
 
-FAULTS = int(os.environ.get("ONCESINK_FAULTS") or (200 if SOAK else 36 if FULL else 12))
-FAULTS_A_TROUBLE = 3    # so many faults of machines fall into one trouble of the brokers
+FAULTS = int(os.environ.get("ONCESINK_FAULTS") or (200 if SOAK else 36 if FULL else 13))
+FAULTS_A_TROUBLE = 4    # so many faults of machines fall into one trouble of the brokers
 RATE = 200              # records a second
 TRIES_MAX = 5           # to meet a restore under way
 COMPACTED_SOON = {"segment.ms": 3000, "min.cleanable.dirty.ratio": 0.01}
@@ -71,7 +72,7 @@ class Campaign:
         self.faults = [self.process_dies, self.machine_dies, self.all_machines_die, self.dies_while_starting,
                        self.dies_while_restoring, self.freezes_for_a_moment, self.freezes_until_replaced,
                        self.freezes_while_starting, self.freezes_while_restoring, self.line_is_cut,
-                       self.line_loses_answers, self.line_stands_still]
+                       self.line_loses_answers, self.line_stands_still, self.disk_goes_bad]
         self.troubles = [trouble.leaders_move, trouble.coordinators_move, trouble.broker_dies, self.calm,
                          *[trouble.broker_stops, self.broker_stands_still] * (FAULTS > len(self.faults))]
 
@@ -207,6 +208,18 @@ class Campaign:
         self.fleet.await_work(but=machine)
         self.wake(machine)
 
+    # disks
+
+    def disk_goes_bad(self, worker):
+        """A service manager may restart the process meanwhile."""
+        with disk_is(worker, self.random.choice(["full", "stalled"])):
+            if self.random.random() < 0.5:
+                self.pause(1)
+                worker.kill()
+                worker.start()
+            self.await_takeover(worker)
+            self.pause(0.5)
+
     # lines
 
     def break_line(self, worker, act):
@@ -240,10 +253,11 @@ def test_machines_die_freeze_and_lose_their_lines_and_each_record_has_its_effect
     print(f"\nONCESINK_SEED={seed}", flush=True)
     rand = random.Random(seed)
     campaign = Campaign(fleet, proxy, Trouble(cluster, topics, rand), rand)
+    fleet.settings["max.poll.interval.ms"] = 2 * SESSION_MS
     feed = fleet.begin_feed(10**9, rate=RATE)
     try:
         for _ in range(rand.choice([2, 3])):
-            fleet.add().start()
+            with_bad_disk(fleet.add()).start()
         fleet.await_work()
         topics("alter_configs", topic=fleet.ledger_topic, configs=COMPACTED_SOON)
         campaign.run(seed)

@@ -473,6 +473,9 @@ bool job_run(const struct job_options *options, struct err *err)
     if (runtime->ledger != NULL) {
         ok = conclude(job, ok, err);
     }
+    if (!ok && job->ledger_topic != NULL) {
+        ledger_topic_give_way(job->ledger_topic, err);
+    }
     status_ended(job, ok, err);
     job_close(job);
     free(job);

@@ -161,6 +161,20 @@ static bool step_ledger_topic(void *arg, struct err *err)
     return ledger_topic_step(job->ledger_topic, job->runtime.ledger, err);
 }
 
+static void serve_standbys(void *arg)
+{
+    const struct job *job = arg;
+
+    ledger_topic_alive(job->ledger_topic, job->runtime.ledger_is_full);
+}
+
+static bool step_standbys(void *arg, struct err *err)
+{
+    (void)err;
+    serve_standbys(arg);
+    return true;
+}
+
 /* ---- all of them ---- */
 
 static void add(struct job *job, const struct loop_task *tasks, size_t count)
@@ -182,6 +196,11 @@ void job_tasks_add_first(struct job *job)
     };
 
     add(job, TASKS, sizeof(TASKS) / sizeof(TASKS[0]));
+    if (job->runtime.config->ledger_topic != NULL) {
+        add(job,
+            &(struct loop_task){.name = "standbys", .step = step_standbys, .alive = serve_standbys},
+            1);
+    }
     watch_login(job);
 }
 

@@ -152,8 +152,9 @@ static bool topic_mend(void *arg, struct err *err)
     if (it->writer.timeouts >= TIMEOUTS_MAX) {
         return err_set(err, ERR_SETTINGS, 0,
                        "the ledger's pages take longer to reach ledger.topic '%s' than one "
-                       "transaction may: raise transaction.timeout.ms, which is %" PRId64,
-                       it->name, it->config->transaction_timeout_ms);
+                       "transaction may: raise transaction.timeout.ms above %" PRId64
+                       ", and the brokers' transaction.max.timeout.ms if that is lower",
+                       it->name, it->writer.timeout_ms);
     }
     if (err->kind == ERR_DECISION) {
         return err_wrap(err, "ledger.topic '%s'", it->name);

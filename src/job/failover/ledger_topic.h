@@ -54,6 +54,14 @@ void ledger_topic_explain(struct ledger_topic *it, struct err *err);
 bool ledger_topic_is_empty(const struct ledger_topic *it);
 void ledger_topic_warn_of_no_ledger(const struct config *config);
 
+/* K15, the bad disk: call it with each sign of life. It serves the standbys' group, or leaves the
+ * group while the ledger's disk `is_full`. Accepts NULL. */
+void ledger_topic_alive(struct ledger_topic *it, bool is_full);
+
+/* `err` ends the process. If the disk is full, this leaves the group, and waits for
+ * session.timeout.ms, so that a standby is chosen before the next start. Accepts NULL. */
+void ledger_topic_give_way(struct ledger_topic *it, const struct err *err);
+
 /* Ends a sync that is under way. Accepts NULL. */
 void ledger_topic_interrupt(struct ledger_topic *it);
 

@@ -24,6 +24,8 @@ struct page_writer {
     atomic_int_fast64_t sent_bytes;
     atomic_int_fast64_t committed_until; /* behind the last record of our last commit */
 
+    int64_t timeout_ms; /* the producer's transaction.timeout.ms */
+
     /* The transaction under way: */
     int64_t begun_ms, acknowledged_ms; /* CLOCK_MONOTONIC; the second of its last record */
     rd_kafka_resp_err_t refusal;       /* of the first record that has failed */
@@ -46,7 +48,8 @@ struct ledger_topic {
 
     struct membership *membership;
     struct strlist subscription;
-    bool is_chosen; /* the group has given us the partition */
+    int64_t served_ms; /* CLOCK_MONOTONIC: of ledger_topic_alive */
+    bool is_chosen;    /* the group has given us the partition */
     bool is_standby;
 
     struct ledger_image image; /* what the topic has */
@@ -106,6 +109,11 @@ MUST_CHECK bool topic_judge(struct ledger_topic *it, const char *path,
 
 /* ERR_DECISION: the topic isn't whole, and no file can mend it. Returns false. */
 bool topic_refuse_damage(const struct ledger_topic *it, struct err *err);
+
+/* ---- topic_disk.c ---- */
+
+/* Before the process joins the group: doesn't return while the ledger's disk hangs. */
+void topic_await_disk(const struct ledger_topic *it);
 
 /* ---- topic_writer.c ---- */
 

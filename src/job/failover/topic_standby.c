@@ -51,6 +51,7 @@ static bool standby_join(struct ledger_topic *it, struct err *err)
         .group = it->name, .topics = &it->subscription, .instance = instance};
     bool ok;
 
+    topic_await_disk(it);
     strlist_add(&it->subscription, mem_text(it->name));
     ok = membership_new(it->config, &options, &it->membership, err) &&
          membership_subscribe(it->membership, err);

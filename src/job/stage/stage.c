@@ -6,6 +6,7 @@
  *          ├ a row needs a schema that isn't known: the same with the schema registry
  *          ├ output.table needs a new table or column: rolled back, the DDL is run, again
  *          ├ a table's key changes: rolled back, the batch ends before that event, again
+ *          ├ ledger.topic can't take so many pages: rolled back, the batch ends earlier, again
  *          ├ a statement fails: rolled back, the records that cause it are looked for; they are set
  *          │ aside and the pipeline runs again, or the job stops (on.bad.record)
  *          └ somebody asks the job to stop while the pipeline runs: rolled back
@@ -262,7 +263,7 @@ static bool staging_transaction(void *arg, struct err *err)
                ledger_draw_digits(staging->job->active.outbox.rows.stamp, STAMP_SIZE, err);
     }
     pack_outbox(staging);
-    return staging_store(staging, err);
+    return staging_store(staging, err) && staging_check_pages(staging, err);
 }
 
 /* ---- all of it ---- */
@@ -353,6 +354,10 @@ static bool staging_mend(struct staging *staging, stage_table_creator *create, s
     struct job *job = staging->job;
     struct patience patience = stage_patience(job);
 
+    if (staging->fitting_records > 0) {
+        staging_cut_to_pages(staging, err);
+        return true;
+    }
     if (staging->unknown.count > 0) {
         return staging_learn_topics(staging, err);
     }

@@ -101,6 +101,16 @@ const int64_t *stage_retried(const struct job *job, size_t *count_out);
 MUST_CHECK bool stage_reload_retried(struct job *job, struct batch *from, struct records *records,
                                      struct err *err);
 
+/* ── stage_pages.c ───────────────────────────────────────────────────────────────────────────── */
+
+/* K14, the batch's pages. Nothing of it is stored. */
+struct page_limit {
+    int64_t bytes;       /* of pages that ledger.topic takes in time; 0 = unknown */
+    int64_t last_bytes;  /* of the last batch; 0 = `bytes` has learned from that batch already */
+    int64_t fixed_bytes; /* so many has even a batch of one record; 0 = it has few */
+    int64_t input_bytes; /* of records that the next batch may read; 0 = no limit */
+};
+
 /* ── stage_next.c: the next batch, while one is delivered ────────────────────────────────────── */
 
 struct next_batch {

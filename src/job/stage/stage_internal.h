@@ -18,6 +18,9 @@ struct staging {
     uint32_t turn;       /* of the next row without a key; another one in each batch */
     struct retry *retry; /* the records were set aside earlier; NULL = they are the inputs' */
 
+    size_t record_bytes;    /* stage_pages.c: the mean size of a record; 0 = unknown */
+    size_t fitting_records; /* … and how many the batch may keep; 0 = all */
+
     bool *reached; /* for each output known when the pipeline ran: a row goes there */
     size_t reached_count;
     void *packed; /* the outbox as the ledger keeps it */
@@ -69,6 +72,15 @@ void stage_make_room(struct job *job);
 
 /* The pipeline's run is committed: decides whether the next batch is a large one. */
 void stage_size_next(struct job *job);
+
+/* ---- stage_pages.c ---- */
+
+/* [txn] Just before the commit. False, with `fitting_records` set: the batch has changed more pages
+ * than ledger.topic takes in time. */
+MUST_CHECK bool staging_check_pages(struct staging *staging, struct err *err);
+
+/* After that failure and the rollback. The next batch reads the other records again. */
+void staging_cut_to_pages(struct staging *staging, const struct err *why);
 
 /* ---- stage_drift.c ---- */
 

@@ -18,10 +18,11 @@ import urllib.request
 import pytest
 
 from job_status import LISTEN
-from proxy import Api, alter, cut_before
+from proxy import Api, alter, answer, cut_before
 from recover import Answer, ledger_files, recover
 from service import Service, program
 from trouble import await_true
+from wire import refusal
 
 TABLE = """CREATE TABLE IF NOT EXISTS tickets (n INTEGER, token TEXT);
 CREATE INDEX IF NOT EXISTS by_n ON tickets (n);
@@ -30,6 +31,7 @@ INSERT INTO tickets SELECT value ->> 'n', hex(randomblob(8)) FROM batch;
 JOINED = "FROM batch JOIN tickets ON n = value ->> 'n';"
 SENDS = f"{TABLE}INSERT INTO output (value) SELECT json_array(n, token) {JOINED}"
 SESSION_S = 1.5
+INVALID_TRANSACTION_TIMEOUT = 50
 
 
 def encoded(text):
@@ -458,11 +460,18 @@ def test_a_running_job_ends_with_75_if_the_topic_loses_records(machines, harm, i
     machines.assert_exact_on_a_new_machine()
 
 
-def test_a_ledger_that_does_not_fit_into_a_transaction_stops_the_job(machines):
-    machine = machines.deliver(machines.new(**{"client.id": machines.pages, "transaction.timeout.ms": 2000}))
+def test_a_ledger_that_does_not_fit_into_a_transaction_stops_the_job(proxied, peer, tmp_path, name):
+    """The proxy refuses the longer timeout, as brokers with a low transaction.max.timeout.ms do."""
+    kafka, proxy = proxied
+    machines = Machines(peer.at(kafka.bootstrap), tmp_path, name)
+    machine = machines.deliver(machines.new(**{
+        "client.id": machines.pages, "transaction.timeout.ms": 2000, "bootstrap.servers": kafka.proxied_bootstrap}))
+    longer = proxy.add(answer(lambda request: refusal(request, INVALID_TRANSACTION_TIMEOUT)), api=Api.INIT_PRODUCER_ID, times=None,
+                       when=lambda request: struct.pack(">i", 900_000) in request.body)
     query(machine, "CREATE TABLE ballast AS SELECT randomblob(60000000)")
     machines.topics("quota", client=machines.pages, quota="producer_byte_rate", rate=2_000_000)
-    refused(machine, 78, "raise transaction.timeout.ms")
+    refused(machine, 78, "raise transaction.timeout.ms above 2000")
+    assert longer.hits
 
 
 # ── other programs ──

@@ -5,6 +5,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "config/config_table.h"
 #include "job/core/range_reader.h"
 #include "kafka/client_reaper.h"
 #include "ledger/ledger_edit.h"
@@ -82,6 +83,8 @@ static bool survey_find_ledger(struct survey *survey, enum ledger_use use, struc
     } else {
         survey->view.path = mem_text(config->ledger_path);
         log_set_level(LOG_WARNING); /* it tells of a file that is moved away */
+        /* A command doesn't serve the standbys' group, and must keep the job until it ends. */
+        survey->config->max_poll_interval_ms = config_row("max.poll.interval.ms")->max;
         ok = ledger_topic_open(config, &survey->patience, &survey->ledger_topic, err) &&
              ledger_topic_take_over(survey->ledger_topic, false, err);
         is_empty = ledger_topic_is_empty(survey->ledger_topic);
