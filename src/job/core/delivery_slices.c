@@ -201,6 +201,7 @@ static bool commit(struct delivery *delivery, bool last, struct err *err)
         return false;
     }
     offsets = offsets_of(delivery, &count);
+    topics_marks_learn(delivery->topics);
     topics_marks_sign(delivery->topics, offsets, count);
     memcpy(text.uuid, runtime->identity->uuid, UUID_SIZE);
     memcpy(text.incarnation, runtime->incarnation, INCARNATION_SIZE);

@@ -1,12 +1,15 @@
 #include "job/core/topics_marks.h"
 
 #include "base/advice.h"
+#include "base/clamp.h"
 #include "base/mem.h"
 #include "base/search.h"
 #include "job/core/keeper.h"
 #include "job/core/topics_inputs.h"
 
 #include <string.h>
+
+enum { NAMED_MAX = 8192 }; /* outputs in all marks: brokers refuse a commit above 1 MiB */
 
 /* ---- the known outputs ---- */
 
@@ -102,14 +105,16 @@ bool topics_marks_check_outputs(const struct topics *topics, struct err *err)
 
 /* ---- new marks ---- */
 
-static void marks_learn_outputs(struct topics *topics)
+void topics_marks_learn(struct topics *topics)
 {
+    const struct definition *definition = topics_definition_in_force(topics);
     const char *added = "";
 
     for (size_t i = 0; i < topics->outputs.count; i++) {
         const struct output *output = &topics->outputs.items[i];
 
-        if (output->next > 0 && output->topic_id[0] != '\0' && strcmp(output->topic, added) != 0) {
+        if (output->next > 0 && output->topic_id[0] != '\0' && strcmp(output->topic, added) != 0 &&
+            definition_find_output(definition, output->topic) >= 0) {
             marked_add(topics, mark_output(output->topic, output->topic_id), false);
             added = output->topic;
         }
@@ -118,8 +123,10 @@ static void marks_learn_outputs(struct topics *topics)
 
 /* A copy's mark names its input's output. SQL may send anywhere: if one mark can't name all its
  * outputs, each partition names others. */
-static void mark_name_outputs(const struct topics *topics, struct group_offset *item)
+static void mark_name_outputs(const struct topics *topics, size_t place, struct group_offset *item)
 {
+    const size_t room =
+        (size_t)clamp((int64_t)(NAMED_MAX / topics->inputs.count), 1, MARK_OUTPUTS_MAX);
     const struct definition *definition = topics_definition_in_force(topics);
     const int input = definition_find_input(definition, item->topic);
     struct mark_topics *mark = &item->text.topics;
@@ -133,9 +140,9 @@ static void mark_name_outputs(const struct topics *topics, struct group_offset *
         first = marked_place(topics, name);
         count = marked_count_at(topics, first, name);
     }
-    mark->has_all_outputs = count <= MARK_OUTPUTS_MAX;
-    for (size_t i = 0; i < count && i < MARK_OUTPUTS_MAX; i++) {
-        const size_t turn = mark->has_all_outputs ? 0 : (size_t)item->partition * MARK_OUTPUTS_MAX;
+    mark->has_all_outputs = count <= room;
+    for (size_t i = 0; i < count && i < room; i++) {
+        const size_t turn = mark->has_all_outputs ? 0 : place * room;
 
         mark->outputs[mark->output_count++] = topics->marked[first + (turn + i) % count];
     }
@@ -143,13 +150,16 @@ static void mark_name_outputs(const struct topics *topics, struct group_offset *
 
 void topics_marks_sign(struct topics *topics, struct group_offset *items, size_t count)
 {
-    marks_learn_outputs(topics);
+    /* A member's ledger may have an id whose loss a person has accepted elsewhere. */
+    if (!topics->keeper->shares_inputs) {
+        topics_marks_learn(topics);
+    }
     for (size_t i = 0; i < count; i++) {
         const struct ledger_input *input =
             topics_inputs_find(topics, items[i].topic, items[i].partition);
 
         items[i].text.topics = (struct mark_topics){0};
         memcpy(items[i].text.topics.input_id, topics_inputs_id(topics, input), TOPIC_ID_SIZE);
-        mark_name_outputs(topics, &items[i]);
+        mark_name_outputs(topics, (size_t)(input - topics->inputs.items), &items[i]);
     }
 }

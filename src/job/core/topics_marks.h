@@ -12,6 +12,9 @@
 /* Learns the outputs that the ledger has records in, unless it is a member's. */
 MUST_CHECK bool topics_marks_load(struct topics *topics, struct err *err);
 
+/* Learns the outputs of the batch that is being delivered. */
+void topics_marks_learn(struct topics *topics);
+
 /* Fills `text.topics` of the items, which are about to be committed. The ledger knows each. */
 void topics_marks_sign(struct topics *topics, struct group_offset *items, size_t count);
 

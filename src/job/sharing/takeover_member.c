@@ -191,6 +191,13 @@ static bool takeover_check_topics(struct takeover_run *run, struct err *err)
         struct group_offset *item = &run->items[i];
 
         topics_marks_take(topics, &item->text.topics);
+        if (item->text.topics.input_id[0] != '\0' &&
+            takeover_judge_input(run, i) == MARK_TOPIC_UNTOLD) {
+            return err_set(
+                err, ERR_TEMPORARY, 0,
+                "no broker has told the id of input '%s', which proves the group's offset",
+                item->topic);
+        }
         if (takeover_judge_input(run, i) != MARK_TOPIC_OTHER) {
             continue;
         }

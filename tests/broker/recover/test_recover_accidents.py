@@ -267,6 +267,35 @@ def test_pods_stop_at_a_recreated_output_until_a_person_accepts_its_range(new_da
     day.assert_each_once(but=range(40))
 
 
+def test_replay_leaves_the_loss_of_a_member_whose_ledger_is_gone(new_day):
+    day = new_day("shared-mirror")
+    deliver(day, 20)
+    day.back_up()
+    day.lose_ledger()
+    deliver(day, 20)
+    day.restore_ledger()
+    day.recreate_output()
+    do(day, "replay", "--accept-loss")
+    day.send(10)
+    assert day.run() == 77 and "has lost records" in day.warnings, day.told()
+    do(day, "accept-loss")
+    day.must_run()
+    day.assert_each_once(but=range(20, 40))
+
+
+def test_replay_leaves_to_a_shared_job_what_its_group_sends_again(new_day):
+    day = new_day("shared-mirror")
+    deliver(day, 20)
+    day.recreate_output()
+    assert day.run() == 77, day.told()
+    await_true("the member has left", lambda: day.tool("reconcile", "--to-last-copied").code != 75)
+    day.topics("alter_group", group=day.name, offsets={day.input: {"0": 0, "1": 4}})
+    do(day, "reconcile")
+    do(day, "replay")
+    day.must_run()
+    day.assert_each_once()
+
+
 def test_mend_replaces_the_empty_ledger_that_a_refused_start_has_left(new_day):
     day = new_day("mirror")
     deliver(day, 40)

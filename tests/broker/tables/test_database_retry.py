@@ -276,7 +276,7 @@ def test_a_staged_retry_loses_no_column_that_was_renamed(new_story, database, ha
     story.die("stage-after-commit")
     database.run("ALTER TABLE t RENAME b TO c")
     story.run(77 if has_record else 0)      # a row is set aside again
-    assert story.table() == [] and 'its column "b" back' in story.service.log()
+    assert story.table() == [] and ('IF NOT EXISTS "b"' if has_record else 'its column "b" back') in story.service.log()
     database.run("ALTER TABLE t RENAME c TO b")
     if not has_record:
         story.do("retry")

@@ -311,7 +311,7 @@ static bool find_losses(struct survey *survey, struct losses *losses, struct mov
                         struct err *err)
 {
     if (!survey_open_ledger_if_any(survey, err) ||
-        (survey->config->group_share && !shared_marks_accept_outputs(survey, true, err))) {
+        (survey->config->group_share && !shared_marks_accept_outputs(survey, err))) {
         return false;
     }
     if (survey->ledger == NULL) {

@@ -84,14 +84,18 @@ static bool find_old(struct survey *survey, struct err *err)
  * ledger is stale: they show the job that it is. */
 static enum move_marks marks_after(const struct survey *survey)
 {
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     const bool is_newest = survey->outdated.signs == 0;
+    bool has_mark = false;
 
+    for (size_t i = 0; i < inputs->count; i++) {
+        has_mark |= inputs->items[i].mark.ours;
+    }
     if (ledger_identity(survey->ledger)->batch_by_mark ||
         (is_newest && survey->config->delivery == DELIVERY_TRANSACTIONAL)) {
         return MARKS_TRANSACTIONAL;
     }
-    return is_newest && survey->partitions[SIDE_INPUTS].items[0].mark.ours ? MARKS_SETTLED
-                                                                           : MARKS_KEPT;
+    return is_newest && has_mark ? MARKS_SETTLED : MARKS_KEPT;
 }
 
 /* A retry that still waits would write its rows with the old offsets. */
@@ -128,7 +132,8 @@ static bool look_in_ledger(struct survey *survey, bool *is_old_out, struct err *
 /* A ledger that knows only vanished partitions of the old topic has read the new one already. */
 static bool check_ledger(struct survey *survey, struct err *err)
 {
-    if (!outdated_ask(survey, err)) {
+    if (!outdated_ask(survey, err) || (!survey->outdated.is_group_unasked &&
+                                       !survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err))) {
         return false;
     }
     outdated_tell(survey);

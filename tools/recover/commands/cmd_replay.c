@@ -133,6 +133,10 @@ int64_t replay_settled_until(const struct replay *replay, size_t input)
     const struct group_offset *mark = &partition->mark;
     int64_t next = partition->input->next_offset;
 
+    if (survey->config->group_share && mark->offset >= 0 && mark->offset < next &&
+        !partition->is_other) {
+        return mark->offset; /* the job sends the rest again by itself */
+    }
     if (!survey->config->group_share || !mark->ours ||
         strcmp(mark->text.uuid, identity->uuid) != 0) {
         return next;
@@ -429,13 +433,30 @@ static bool pass_sent(const struct replay *replay, struct err *err)
     return true;
 }
 
+/* A mark goes on naming the deleted topic while another ledger may have to send more. */
+static bool free_marks(const struct replay *replay, struct err *err)
+{
+    struct survey *survey = replay->survey;
+    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+    bool has_one = false;
+
+    for (size_t i = 0; survey->config->group_share && i < inputs->count; i++) {
+        inputs->items[i].to = -1;
+        if (inputs->items[i].mark.offset <= replay_settled_until(replay, i)) {
+            shared_marks_drop_outputs(survey, &inputs->items[i], false);
+        }
+        has_one |= inputs->items[i].to >= 0;
+    }
+    return !has_one || (shared_marks_await_rest(survey, err) && shared_marks_write(survey, err));
+}
+
 static bool send_gaps(struct replay *replay, struct replay_sender *sender, int64_t *sent_out,
                       struct err *err)
 {
     const struct survey *survey = replay->survey;
 
     return store_losses(replay, err) && replay_send(sender, sent_out, err) &&
-           pass_sent(replay, err) && ledger_begin(survey->ledger, err) &&
+           pass_sent(replay, err) && free_marks(replay, err) && ledger_begin(survey->ledger, err) &&
            ledger_finish(survey->ledger, losses_accept(survey, &replay->losses, err), err);
 }
 
@@ -501,7 +522,7 @@ static bool replay_losses(struct replay *replay, struct replay_sender **sender_o
                survey->line.yes ? "%s records were sent again."
                                 : "For this, %s input records are looked through.",
                TEXT_NUMBER(survey->line.yes ? sent : replay->left));
-    return !survey->config->group_share || shared_marks_accept_outputs(survey, false, err);
+    return true;
 }
 
 static bool run_replay(struct survey *survey, struct err *err)

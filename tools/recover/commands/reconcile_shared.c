@@ -487,8 +487,9 @@ static bool forgetting_judge(struct survey *survey, struct forgetting *found, st
         const bool is_marked_old = survey_judge_input(input) == MARK_TOPIC_OTHER;
 
         input->begins_anew = true;
-        if (!is_marked_old && has_copies && copy->proof == COPIES_SAME) {
-            input->to = input->mark.ours ? -1 : copy->next;
+        found->is_old |= is_marked_old;
+        if (has_copies && copy->proof == COPIES_SAME) {
+            input->to = input->mark.ours && !is_marked_old ? -1 : copy->next;
             found->has_begun = true;
             continue;
         }
@@ -540,6 +541,10 @@ bool reconcile_shared_forget(struct survey *survey, bool in_ledger, bool *is_old
                    "No mark tells which topic the job has read. If it was today's, "
                    "its records are duplicated.");
         survey->answer.duplicated.is_unknown = true;
+    }
+    if (found.is_old && !in_ledger) {
+        answer_add(&survey->answer, "If it is the old topic's mirror on another cluster, set the "
+                                    "group's offsets afterwards, or its records are duplicated.");
     }
     *is_old_out = found.is_old;
     return true;

@@ -95,8 +95,7 @@ bool shared_marks_write(struct survey *survey, struct err *err)
 
 /* ---- R8, an output that lost records ---- */
 
-/* Takes the deleted topics out of the input's mark, and sets `to` if there is one. */
-static void drop_outputs(struct survey *survey, struct survey_partition *input, bool tells)
+void shared_marks_drop_outputs(struct survey *survey, struct survey_partition *input, bool tells)
 {
     const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
     struct mark_topics *mark = &input->mark.text.topics;
@@ -106,7 +105,8 @@ static void drop_outputs(struct survey *survey, struct survey_partition *input, 
     for (size_t o = 0; o < outputs->count; o++) {
         const struct topic_info *info = outputs->items[o].info;
 
-        for (size_t i = mark->output_count; info != NULL && i-- > 0;) {
+        for (size_t i = mark->output_count;
+             info != NULL && !outputs->items[o].is_error && i-- > 0;) {
             if (mark_judge_output(&mark->outputs[i], 1, info->topic, info->topic_id) !=
                 MARK_TOPIC_OTHER) {
                 continue;
@@ -124,7 +124,7 @@ static void drop_outputs(struct survey *survey, struct survey_partition *input, 
     }
 }
 
-bool shared_marks_accept_outputs(struct survey *survey, bool tells, struct err *err)
+bool shared_marks_accept_outputs(struct survey *survey, struct err *err)
 {
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     struct answer *answer = &survey->answer;
@@ -134,11 +134,11 @@ bool shared_marks_accept_outputs(struct survey *survey, bool tells, struct err *
         return false;
     }
     for (size_t i = 0; i < inputs->count; i++) {
-        drop_outputs(survey, &inputs->items[i], tells);
+        shared_marks_drop_outputs(survey, &inputs->items[i], true);
         has_loss |= inputs->items[i].to >= 0;
-        answer_count_add(&answer->lost, tells ? inputs->items[i].to : 0);
+        answer_count_add(&answer->lost, inputs->items[i].to);
     }
-    if (tells && has_loss) {
+    if (has_loss) {
         answer_add(answer, "The job goes on without the records of the deleted output.");
         answer->lost.is_unknown = true; /* SQL's rows, or those of an input that is gone, too */
     }
@@ -149,7 +149,7 @@ bool shared_marks_accept_outputs(struct survey *survey, bool tells, struct err *
         return false;
     }
     for (size_t i = 0; i < inputs->count; i++) {
-        drop_outputs(survey, &inputs->items[i], false);
+        shared_marks_drop_outputs(survey, &inputs->items[i], false);
     }
     return shared_marks_write(survey, err);
 }

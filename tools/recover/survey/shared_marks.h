@@ -16,9 +16,12 @@ MUST_CHECK bool shared_marks_ask_at_rest(struct survey *survey, struct err *err)
  * saying goodbye). */
 MUST_CHECK bool shared_marks_write(struct survey *survey, struct err *err);
 
-/* With --yes, the marks no longer name outputs that were deleted and created again, so members go
- * on. `tells`: the answer gets the loss. Asks for the topics again. */
-MUST_CHECK bool shared_marks_accept_outputs(struct survey *survey, bool tells, struct err *err);
+/* Takes those of the survey's outputs out of the input's mark that were deleted and created again.
+ * Sets `to` if there is one, else to −1. `tells`: the answer gets the loss. */
+void shared_marks_drop_outputs(struct survey *survey, struct survey_partition *input, bool tells);
+
+/* Does that for all marks, and with --yes writes them, so members go on. Asks for the topics again. */
+MUST_CHECK bool shared_marks_accept_outputs(struct survey *survey, struct err *err);
 
 /* skip --record without a ledger: moves the group's offset past the record (G13, up to the bad
  * record). */
