@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "check/check_internal.h"
+#include "check/trial.h"
 #include "config/config_client.h"
 #include "config/config_format.h"
 #include "config/config_inputs.h"
@@ -390,12 +391,13 @@ static void check_standby_group(struct check *check, const char *group)
 static void check_ledger_topic(struct check *check)
 {
     const char *topic = check->config->ledger_topic;
-    const bool ok = check->topic_fault.kind == ERR_NONE;
+    struct err *fault = &check->topic_fault;
+    const bool ok = fault->kind == ERR_NONE;
     struct ledger_view look = check->view;
 
     if (!ok) {
         check_say(check, "pages", topic, "can't be used");
-        check_fault(check, "%s", check->topic_fault.text);
+        check_fault(check, "%s", fault->text);
     } else if (look.info.partitions == 0) {
         check_say(check, "pages", topic, "isn't there: the job will create it");
         if (!may_create(check, topic, 1, true)) {
@@ -407,6 +409,9 @@ static void check_ledger_topic(struct check *check)
         check_say(check, "pages", topic,
                   "has the ledger as of batch %" PRId64 ", in %" PRId64 " KiB", look.head.batch,
                   (int64_t)look.head.pages * look.head.page_size / 1024);
+    }
+    if (ok && check->ledger != NULL && !ledger_view_judge(check->config, &look, fault)) {
+        check_fault(check, "%s", fault->text);
     }
     if (ok && look.info.partitions > 0) {
         look.info.topic = check->config->ledger_topic;
@@ -487,15 +492,6 @@ static void say_untested(struct check *check, bool sends_rows)
     }
 }
 
-/* If a start would restore the ledger, all checks look at a copy of that. */
-static bool find_ledger(struct check *check, struct err *err)
-{
-    if (!ledger_view_open(check->config, true, &check->view, err)) {
-        check->topic_fault = *err;
-    }
-    return check->topic_fault.kind != ERR_TEMPORARY;
-}
-
 /* An older ledger is read through a copy. The scratch's comes first, so one exists at a time. */
 static bool check_open_ledgers(struct check *check, struct err *err)
 {
@@ -516,18 +512,25 @@ static bool check_open_ledgers(struct check *check, struct err *err)
             range_reader_new(config, CLIENT_INPUT, &check->sampler, err));
 }
 
-bool check_open(struct check *check, struct config *config, bool sends_rows, FILE *out,
+bool check_open(struct check *check, struct config *config, bool compiles, FILE *out,
                 struct err *err)
 {
     *check = (struct check){.config = config, .out = out, .patience = {.timeout_ms = PATIENCE_MS}};
     for (enum side side = 0; side < SIDES; side++) {
         check->reach[side] = mem_text(config_tools_reach(config, side).text);
     }
-    if (!client_new_admins(config, check->admin, err) || !find_ledger(check, err) ||
+    if (!client_new_admins(config, check->admin, err)) {
+        return false;
+    }
+    if (!ledger_view_open(config, true, &check->view, err)) {
+        check->topic_fault = *err;
+    }
+    if (check->topic_fault.kind == ERR_TEMPORARY ||
+        (compiles && !trial_check(config, check->view.path, out, &check->sends_rows, err)) ||
         !check_open_ledgers(check, err) || !find_topics(check, config, err)) {
         return false;
     }
-    check->default_topic = sends_rows ? pipeline_default_topic(config) : NULL;
+    check->default_topic = check->sends_rows ? pipeline_default_topic(config) : NULL;
     return ask_topics(check, err);
 }
 
@@ -547,10 +550,10 @@ void check_close(struct check *check)
     client_free_admins(check->admin);
 }
 
-bool check_brokers(struct config *config, bool sends_rows, FILE *out, struct err *err)
+bool check_brokers(struct config *config, FILE *out, struct err *err)
 {
     struct check check;
-    bool ok = check_open(&check, config, sends_rows, out, err) &&
+    bool ok = check_open(&check, config, true, out, err) &&
               clusters_check_own(config, check.admin, &check.patience, err);
 
     if (ok) {
@@ -580,7 +583,7 @@ bool check_brokers(struct config *config, bool sends_rows, FILE *out, struct err
             check_ledger_topic(&check);
         }
         check_ledger(&check);
-        say_untested(&check, sends_rows);
+        say_untested(&check, check.sends_rows);
         if (has_tables && config->output_table != NULL) {
             check_rules(&check, true);
         }

@@ -7,10 +7,10 @@
 #include <stdio.h>
 
 /* Prints a line for each thing that was looked at, and below it what will not work, with the
- * command that mends it. Changes nothing. ERR_DECISION: something won't work. ERR_SETTINGS: Kafka
- * refuses the log-in. ERR_TEMPORARY: no broker has answered within half a minute.
- * `sends_rows`: the SQL does (trial_check). */
-MUST_CHECK bool check_brokers(struct config *config, bool sends_rows, FILE *out, struct err *err);
+ * command that mends it. Changes nothing. ERR_DECISION: something won't work. ERR_SETTINGS: the SQL
+ * has a mistake, or Kafka refuses the log-in. ERR_TEMPORARY: no broker has answered within half a
+ * minute. */
+MUST_CHECK bool check_brokers(struct config *config, FILE *out, struct err *err);
 
 /* Makes rows of the records just before the job's start, and compares them with those that another
  * sink has written. Changes nothing. ERR_DECISION: they differ, or no row could be compared.

@@ -19,6 +19,7 @@ struct check {
     struct patience patience;
     char *reach[SIDES];  /* for Kafka's tools (config_tools.h) */
     char *default_topic; /* of the rows that SQL sends; NULL = it sends none, or each names one */
+    bool sends_rows;     /* the SQL inserts into `output` */
     bool has_records;    /* some input partition isn't empty */
     bool has_shared_offsets;      /* the database of a shared job has some */
     struct ledger_view view;      /* all checks read this ledger */
@@ -31,8 +32,9 @@ struct check {
     struct strlist faults;        /* what check_fault has printed */
 };
 
-/* Logs in to Kafka, and finds the topics. check_close follows also after a failure. */
-MUST_CHECK bool check_open(struct check *check, struct config *config, bool sends_rows, FILE *out,
+/* Logs in to Kafka, and finds the topics. `compiles`: with trial_check.
+ * check_close follows also after a failure. */
+MUST_CHECK bool check_open(struct check *check, struct config *config, bool compiles, FILE *out,
                            struct err *err);
 void check_close(struct check *check);
 

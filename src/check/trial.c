@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "ledger/ledger_scratch.h"
 #include "job/database/database_columns.h"
+#include "job/failover/ledger_topic.h"
 #include "job/stage/bad_records.h"
 #include "job/stage/pipeline.h"
 #include "job/stage/table_check.h"
@@ -74,11 +75,11 @@ static void define(const struct config *config, struct definition *definition_ou
         .on_bad_record = config->on_bad_record, .inputs = inputs, .input_count = count};
 }
 
-static bool trial_open(struct trial *trial, bool whole, struct err *err)
+static bool trial_open(struct trial *trial, const char *path, bool whole, struct err *err)
 {
     const struct config *config = trial->config;
 
-    return ledger_scratch_open(config->ledger_path, config->job_name, whole, &trial->ledger, err) &&
+    return ledger_scratch_open(path, config->job_name, whole, &trial->ledger, err) &&
            pipeline_open(config, trial->ledger, 0, &trial->pipeline, err) &&
            (!whole || database_columns_learn(config, trial->pipeline, err)) &&
            serde_open(config, trial->ledger, NULL, whole ? &PATIENCE : NULL, &trial->serde, err);
@@ -99,11 +100,18 @@ static void trial_close(struct trial *trial)
     buffer_deinit(&trial->line);
 }
 
-bool trial_check(const struct config *config, FILE *out, bool *sends_rows_out, struct err *err)
+bool trial_check(const struct config *config, const char *path, FILE *out, bool *sends_rows_out,
+                 struct err *err)
 {
     struct trial trial = {.config = config};
-    bool ok = trial_open(&trial, false, err) && ledger_scratch_print_events(trial.ledger, out, err);
+    bool ok;
 
+    *sends_rows_out = false;
+    if (!config_stages_batches(config)) {
+        return true;
+    }
+    ok =
+        trial_open(&trial, path, false, err) && ledger_scratch_print_events(trial.ledger, out, err);
     *sends_rows_out = ok && pipeline_sends(trial.pipeline);
     trial_close(&trial);
     return ok;
@@ -402,6 +410,7 @@ static bool run_all(struct trial *trial, struct err *err)
 bool trial_run(const struct config *config, FILE *in, FILE *out, struct err *err)
 {
     struct trial trial = {.config = config, .in = in, .out = out};
+    struct ledger_view view;
     bool ok;
 
     if (config->input_patterns.count > 0) {
@@ -420,7 +429,10 @@ bool trial_run(const struct config *config, FILE *in, FILE *out, struct err *err
         .two_clusters = config->two_clusters,
         .outbox = &trial.outbox,
     };
-    ok = trial_open(&trial, true, err) && record_json_open(trial.ledger, &trial.json, err) &&
+    ledger_view_try(config, &view);
+    ok = trial_open(&trial, view.path, true, err);
+    ledger_view_close(&view); /* the tables are in memory now */
+    ok = ok && record_json_open(trial.ledger, &trial.json, err) &&
          ledger_scratch_mark(trial.ledger, err) && run_all(&trial, err) &&
          ledger_scratch_print_rows(trial.ledger, out, err);
     if (ok && (fflush(out) != 0 || ferror(out) != 0)) {

@@ -7,16 +7,21 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { PAGE_BYTES_MIN = 512, PAGE_BYTES_MAX = 65536 };
+enum { PAGE_BYTES_MIN = 512, PAGE_BYTES_MAX = 65536, DIGEST_WORD_SIZE = 18 };
 
 /* ---- its text ---- */
 
 void ledger_head_format(const struct ledger_head *head, char text[LEDGER_HEAD_TEXT_SIZE])
 {
+    char digest[DIGEST_WORD_SIZE] = "";
+
+    if (head->digest != 0) {
+        snprintf(digest, sizeof(digest), " %016" PRIx64, head->digest);
+    }
     snprintf(text, LEDGER_HEAD_TEXT_SIZE,
-             "%d %s %" PRId64 " %s %" PRId64 " %" PRIu32 " %" PRIu32 " %016" PRIx64 " %s",
-             LEDGER_HEAD_FORMAT, head->timeline.id, head->timeline.commits, head->uuid, head->batch,
-             head->page_size, head->pages, head->sum, head->job);
+             "%d %s %" PRId64 " %s %" PRId64 " %" PRIu32 " %" PRIu32 " %016" PRIx64 "%s %s",
+             head->digest != 0 ? LEDGER_HEAD_FORMAT : 1, head->timeline.id, head->timeline.commits,
+             head->uuid, head->batch, head->page_size, head->pages, head->sum, digest, head->job);
 }
 
 bool ledger_head_is_id(struct bytes text)
@@ -74,6 +79,7 @@ enum ledger_head_text ledger_head_parse(struct bytes text, struct ledger_head *h
     head.page_size = (uint32_t)head_take_number(&at, 10, UINT32_MAX);
     head.pages = (uint32_t)head_take_number(&at, 10, UINT32_MAX - 1);
     head.sum = head_take_number(&at, 16, UINT64_MAX);
+    head.digest = format > 1 ? head_take_number(&at, 16, UINT64_MAX) : 0;
     snprintf(head.job, sizeof(head.job), "%.*s", (int)sizeof(head.job) - 1, at);
     ledger_head_format(&head, copy);
     if (!is_good || (int64_t)strlen(copy) != text.size ||

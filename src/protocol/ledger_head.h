@@ -7,7 +7,7 @@
 #include "protocol/records.h"
 
 enum {
-    LEDGER_HEAD_FORMAT = 1,
+    LEDGER_HEAD_FORMAT = 2,
     LEDGER_HEAD_JOB_SIZE = 256,
     LEDGER_HEAD_TEXT_SIZE = 512,
     /* "NAME/ID": a topic that is created again may count its commits anew. */
@@ -27,11 +27,13 @@ struct ledger_head {
     int64_t batch; /* the last one that was planned */
     uint32_t page_size;
     uint32_t pages;
-    uint64_t sum; /* of the pages' hashes */
+    uint64_t sum;    /* of the pages' hashes */
+    uint64_t digest; /* of the job's current definition; 0 = the ledger has stored none */
     char job[LEDGER_HEAD_JOB_SIZE];
 };
 
-/* "FORMAT TIMELINE COMMITS UUID BATCH PAGE_SIZE PAGES SUM JOB". The sum is hexadecimal. */
+/* "FORMAT TIMELINE COMMITS UUID BATCH PAGE_SIZE PAGES SUM DIGEST JOB". Sum and digest are
+ * hexadecimal. A head without a digest has format 1, which lacks that word. */
 void ledger_head_format(const struct ledger_head *head, char text[LEDGER_HEAD_TEXT_SIZE]);
 
 enum ledger_head_text { HEAD_TEXT_GOOD, HEAD_TEXT_NEWER, HEAD_TEXT_FOREIGN };

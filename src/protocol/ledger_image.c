@@ -129,6 +129,10 @@ bool ledger_image_take(struct ledger_image *image, struct bytes key, struct byte
         memcpy(image->writer, value.at, UUID_SIZE - 1);
         return true;
     }
+    if (key_is(key, LEDGER_KEY_FIRST) && ledger_head_is_id(value)) {
+        memcpy(image->first, value.at, UUID_SIZE - 1);
+        return true;
+    }
     if (key_is(key, LEDGER_KEY_HEAD)) {
         text = ledger_head_parse(value, &image->head);
     }

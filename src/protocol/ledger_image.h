@@ -4,6 +4,7 @@
  *     17      page 17 of the ledger; a tombstone once the file is shorter
  *     head    ends each sync (ledger_head.h)
  *     owner   the timeline of a process that has fenced the others
+ *     first   the uuid of the ledger that --init has made; counts until there is a head
  *
  * The topic is compacted, so each key's last record counts. Of the pages only their hashes are kept
  * here. They show which pages a sync must send, and whether the topic is whole.
@@ -21,10 +22,12 @@
 
 #define LEDGER_KEY_HEAD  "head"
 #define LEDGER_KEY_OWNER "owner"
+#define LEDGER_KEY_FIRST "first"
 
 struct ledger_image {
     struct ledger_head head; /* the last one */
     char writer[UUID_SIZE];  /* the timeline of the last head or owner; "" = there is none */
+    char first[UUID_SIZE];   /* "" = there is none */
     bool has_pages;          /* there was a record of some page */
 
     uint32_t pages, page_size; /* other pages count as missing */

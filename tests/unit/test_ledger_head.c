@@ -40,6 +40,14 @@ static void a_head_has_the_text_that_later_releases_must_read(void **state)
     assert_int_equal(ledger_head_parse(text_of(TEXT), &head), HEAD_TEXT_GOOD);
     ledger_head_format(&head, text);
     assert_string_equal(text, TEXT);
+
+    head.digest = 0xdef;
+    ledger_head_format(&head, text);
+    assert_string_equal(text,
+                        "2 " ONE " 10 " UUID " 5 512 2 0000000000000abc 0000000000000def orders");
+    head.digest = 0;
+    assert_int_equal(ledger_head_parse(text_of(text), &head), HEAD_TEXT_GOOD);
+    assert_int_equal(head.digest, 0xdef);
 }
 
 static void nothing_else_is_a_head(void **state)
@@ -55,6 +63,8 @@ static void nothing_else_is_a_head(void **state)
         "1 " ONE " 10 " UUID " 5 512 4294967298 0000000000000abc orders",
         "1 " ONE " 10 " UUID " 5 512 2 abc orders",
         "1 " ONE " 10 " UUID " 5 512 2 0000000000000abc ",
+        "2 " ONE " 10 " UUID " 5 512 2 0000000000000abc orders",
+        "2 " ONE " 10 " UUID " 5 512 2 0000000000000abc 0000000000000000 orders",
         "2 apples",
     };
     struct ledger_head head;
@@ -63,7 +73,7 @@ static void nothing_else_is_a_head(void **state)
     for (size_t i = 0; i < sizeof(TEXTS) / sizeof(TEXTS[0]); i++) {
         assert_int_equal(ledger_head_parse(text_of(TEXTS[i]), &head), HEAD_TEXT_FOREIGN);
     }
-    assert_int_equal(ledger_head_parse(text_of("2 " ONE " and more"), &head), HEAD_TEXT_NEWER);
+    assert_int_equal(ledger_head_parse(text_of("3 " ONE " and more"), &head), HEAD_TEXT_NEWER);
 }
 
 static void each_file_gets_the_verdict_of_its_row(void **state)

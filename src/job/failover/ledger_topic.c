@@ -260,7 +260,28 @@ const struct ledger *ledger_topic_lock(const struct ledger_topic *it)
 
 bool ledger_topic_follow(struct ledger_topic *it, struct ledger *ledger, struct err *err)
 {
-    return ledger_pages_follow(ledger, &it->replica, err);
+    return job_definition_find_digest(ledger, &it->digest, err) &&
+           ledger_pages_follow(ledger, &it->replica, err);
+}
+
+bool ledger_topic_define(struct ledger_topic *it, struct ledger *ledger, struct err *err)
+{
+    bool is_synced;
+
+    if (it == NULL) {
+        return true;
+    }
+    if (!job_definition_check_files(&it->definition, it->config, err)) {
+        return false;
+    }
+    if (it->digest == it->definition.digest) {
+        return true;
+    }
+    if (!ledger_synced(ledger, true, &is_synced, err)) { /* that thread reads the digest */
+        return false;
+    }
+    it->digest = it->definition.digest;
+    return job_definition_store(&it->definition, ledger, err);
 }
 
 void ledger_topic_interrupt(struct ledger_topic *it)
@@ -279,6 +300,7 @@ void ledger_topic_close(struct ledger_topic *it)
     standby_leave(it);
     topic_disconnect(it);
     ledger_image_deinit(&it->image);
+    job_definition_deinit(&it->definition);
     ledger_close(it->file.unopened);
     free(it);
 }

@@ -6,6 +6,7 @@
  *     ledger_open              with ledger_topic_lock as `locked`
  *     the guard                is this the job's ledger? (K7, the guard first)
  *     ledger_topic_follow      from now on each sync goes to the topic
+ *     ledger_topic_define      after the start's other checks
  *     ledger_topic_step…
  *     ledger_topic_interrupt → ledger_close → ledger_topic_close
  *
@@ -18,6 +19,7 @@
 #include "config/config.h"
 #include "kafka/topic_metadata.h"
 #include "ledger/ledger_file.h"
+#include "ledger/ledger_status.h"
 
 struct ledger_topic;
 
@@ -30,15 +32,31 @@ MUST_CHECK bool ledger_topic_open(const struct config *config, const struct pati
 void ledger_topic_close(struct ledger_topic *it);
 
 /* K6, the start. Afterwards the file at ledger.path is the job's newest ledger, or there is none.
- * `stands_by`: waits while another process runs the job; else that is ERR_LOCKED. ERR_SETTINGS: the
- * topic isn't this job's. ERR_DECISION: a person must choose a ledger, or give a permission. */
+ * `stands_by`: waits while another process runs the job; else that is ERR_LOCKED. It also waits,
+ * outside the group, while it may not run the job (K14, the job's definition; K15, the first
+ * ledger). ERR_SETTINGS: the topic isn't this job's, or the SQL doesn't fit its ledger.
+ * ERR_DECISION: a person must choose a ledger, or give a permission. */
 MUST_CHECK bool ledger_topic_take_over(struct ledger_topic *it, bool stands_by, struct err *err);
+
+/* The same for the recovery tool, which leaves the job's definition alone. ERR_LOCKED: any process
+ * of the job is in the group, even a standby. */
+MUST_CHECK bool ledger_topic_borrow(struct ledger_topic *it, struct err *err);
+
+/* K15, the first ledger. --init has made the file at ledger.path, and has closed it. If the topic
+ * has no ledger, no new one on another machine begins the job from now on. ERR_DECISION: the topic
+ * names another ledger of --init. */
+MUST_CHECK bool ledger_topic_name_first(const struct config *config, struct err *err);
 
 /* NULL if `it` is. */
 const struct ledger *ledger_topic_lock(const struct ledger_topic *it);
 
 /* The ledger's next commit sends the pages that the topic lacks, and each later one its own. */
 MUST_CHECK bool ledger_topic_follow(struct ledger_topic *it, struct ledger *ledger,
+                                    struct err *err);
+
+/* The start has succeeded, and no SQL has run over a batch: this process's definition becomes the
+ * job's. So a start that fails replaces no standby. Accepts NULL. */
+MUST_CHECK bool ledger_topic_define(struct ledger_topic *it, struct ledger *ledger,
                                     struct err *err);
 
 /* In each turn of the loop, once the topic follows the ledger: serves the group, sends other
@@ -76,6 +94,7 @@ struct ledger_view {
     char *folder;           /* of the copy; NULL = there is none */
     struct topic_info info; /* without its name; no partitions = the topic isn't there */
     struct ledger_head head;
+    enum ledger_elsewhere elsewhere; /* not if `is_strict` */
 };
 
 /* K11, the recovery tool. Unless the file at ledger.path is the job's newest ledger, this restores
@@ -85,6 +104,14 @@ struct ledger_view {
  * ledger_view_close follows then, too. */
 MUST_CHECK bool ledger_view_open(const struct config *config, bool is_strict,
                                  struct ledger_view *view, struct err *err);
+
+/* The same for --try, which can do without a ledger: each error is only a warning. */
+void ledger_view_try(const struct config *config, struct ledger_view *view);
+
+/* The view has a ledger. ERR_SETTINGS: a start would not run the job with these settings (K14, the
+ * job's definition). */
+MUST_CHECK bool ledger_view_judge(const struct config *config, const struct ledger_view *view,
+                                  struct err *err);
 
 /* Deletes the copy. Accepts a zeroed view. */
 void ledger_view_close(struct ledger_view *view);

@@ -2,6 +2,7 @@
 #ifndef LEDGER_TOPIC_INTERNAL_H
 #define LEDGER_TOPIC_INTERNAL_H
 
+#include "job/failover/job_definition.h"
 #include "job/failover/ledger_topic.h"
 #include "kafka/client.h"
 #include "kafka/list_offsets.h"
@@ -13,6 +14,14 @@
 
 struct offset_span {
     int64_t from, until;
+};
+
+/* What a look at the topic's end has found, and topic_judge's verdict on the file. */
+struct topic_look {
+    struct ledger_image tail;
+    struct offset_span log;
+    struct local_ledger local;
+    bool restores;
 };
 
 /* During a sync it belongs to the thread that syncs, like the image. Only the atomics don't. */
@@ -43,6 +52,11 @@ struct ledger_topic {
     struct topic_metadata *metadata;
     struct range_reader *reader; /* only while the topic is read */
     struct ledger_file file;     /* zero if we only read */
+
+    struct job_definition definition; /* zero in the recovery tool */
+    uint64_t digest;                  /* of the ledger's definition, for each head */
+    uint64_t first_key, judged_key;   /* admit_key of two heads; 0 = none yet */
+    struct err obstacle;              /* why this process may not run the job; ERR_NONE = it may */
 
     struct membership *membership;
     struct strlist subscription;
@@ -107,13 +121,30 @@ MUST_CHECK bool topic_judge(struct ledger_topic *it, const char *path,
 /* ERR_DECISION: the topic isn't whole, and no file can mend it. Returns false. */
 bool topic_refuse_damage(const struct ledger_topic *it, struct err *err);
 
+/* ---- topic_admit.c ---- */
+
+/* Sets or clears it->obstacle. Fails if waiting can't help. */
+MUST_CHECK bool admit_check(struct ledger_topic *it, const struct topic_look *look,
+                            struct err *err);
+
+/* K15, the first ledger. ERR_DECISION: the job begins with another one. */
+MUST_CHECK bool admit_check_first(const struct ledger_topic *it, const struct topic_look *look,
+                                  struct err *err);
+
+/* ---- topic_copy.c ---- */
+
+/* Restores the ledger into a temporary folder, and sets the view's `path` and `folder`. */
+MUST_CHECK bool topic_copy(struct ledger_topic *it, const struct ledger_head *head,
+                           struct offset_span log, struct ledger_view *view, struct err *err);
+
 /* ---- topic_writer.c ---- */
 
 /* A new producer fences all others, and ends their open transaction. */
 MUST_CHECK bool writer_fence(struct ledger_topic *it, struct err *err);
 
-/* Commits the record `owner`. ERR_PRODUCER, here and below: a new producer may succeed. */
-MUST_CHECK bool writer_claim(struct ledger_topic *it, struct err *err);
+/* Commits `owner` or `first`. ERR_PRODUCER, here and below: a new producer may succeed. */
+MUST_CHECK bool writer_claim(struct ledger_topic *it, const char *key, char id[UUID_SIZE],
+                             struct err *err);
 
 /* The replica's `send`, on the thread that syncs. */
 MUST_CHECK bool writer_send(void *arg, const struct ledger_changes *changes, struct err *err);
@@ -129,6 +160,12 @@ MUST_CHECK bool standby_await_turn(struct ledger_topic *it, bool waits, bool *is
 
 /* Answers the group's rebalances. */
 MUST_CHECK bool standby_step(struct ledger_topic *it, struct err *err);
+
+/* There is an obstacle: leaves the group, and waits until the next look at the topic is due. */
+MUST_CHECK bool standby_stay_out(struct ledger_topic *it, bool is_new, struct err *err);
+
+/* Waits until dead members have timed out. ERR_LOCKED: the group has a member on another disk. */
+MUST_CHECK bool standby_await_alone(struct ledger_topic *it, struct err *err);
 
 void standby_leave(struct ledger_topic *it);
 

@@ -2,13 +2,16 @@
  * ledger.topic, and subscribe to its one partition. Whoever gets that takes over.
  *
  * The group only chooses, so that two machines don't take turns for ever. The fence gives safety.
- * So a process that loses the partition works on until it is fenced. */
+ * So a process that loses the partition works on until it is fenced.
+ *
+ * A process that may not run the job stays outside the group, and so never has the partition. */
 #include "job/failover/ledger_topic_internal.h"
 
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "config/config_tools.h"
+#include "kafka/group_members.h"
 
 #include <fcntl.h>
 #include <inttypes.h>
@@ -21,7 +24,7 @@
 
 enum {
     STEP_MS = 100,
-    LOOK_MS = 30000,     /* a standby looks at the topic so often */
+    LOOK_MS = 5000,      /* between two looks at the topic; a member adds session.timeout.ms */
     REBALANCE_MS = 4000, /* beyond session.timeout.ms, until a dead member's partition is given */
     OUTSIDE_MS = 10000,  /* the same, until it is trouble that the group hasn't taken us in */
 };
@@ -79,6 +82,77 @@ bool standby_step(struct ledger_topic *it, struct err *err)
     return membership_accept(it->membership, err);
 }
 
+static bool standby_refuse_running(const struct ledger_topic *it, struct err *err)
+{
+    return err_set(err, ERR_LOCKED, 0,
+                   "another process runs the job, here or on another machine: it is in the group "
+                   "'%s'. Stop it, and the standbys first",
+                   it->name);
+}
+
+/* We have the disk's lock, so a member of this disk is dead, or it is we. A member that doesn't
+ * find itself has no true answer. */
+static bool standby_ask_alone(struct ledger_topic *it, bool *is_alone_out, struct err *err)
+{
+    rd_kafka_event_t *group = NULL;
+    char *instance;
+    size_t own = 0;
+
+    if (!group_members_ask(it->admin, it->name, &it->patience, &group, err)) {
+        return false;
+    }
+    instance = standby_instance(it);
+    for (size_t i = 0; i < group_members_count(group); i++) {
+        const char *name = rd_kafka_MemberDescription_group_instance_id(group_members_at(group, i));
+
+        own += name != NULL && strcmp(name, instance) == 0;
+    }
+    *is_alone_out = own == group_members_count(group) && (own > 0 || it->membership == NULL);
+    rd_kafka_event_destroy(group);
+    free(instance);
+    return true;
+}
+
+bool standby_await_alone(struct ledger_topic *it, struct err *err)
+{
+    const int64_t end_ms = clock_monotonic_ms() + it->config->session_timeout_ms + REBALANCE_MS;
+    struct wait wait;
+    bool is_alone;
+
+    wait_init(&wait, &it->patience);
+    while (standby_ask_alone(it, &is_alone, err)) {
+        if (is_alone) {
+            return true;
+        }
+        /* A member that has the partition must not keep it from the others. */
+        if (it->membership != NULL || clock_monotonic_ms() >= end_ms || !wait_check(&wait, err)) {
+            return standby_refuse_running(it, err);
+        }
+        poll(NULL, 0, STEP_MS);
+    }
+    return false;
+}
+
+bool standby_stay_out(struct ledger_topic *it, bool is_new, struct err *err)
+{
+    const int64_t end_ms = clock_monotonic_ms() + LOOK_MS;
+    struct wait wait;
+
+    standby_leave(it);
+    if (is_new) {
+        log_warning("%s", it->obstacle.text);
+    }
+    wait_init(&wait, &it->patience);
+    wait_tell("%s", it->obstacle.text);
+    while (clock_monotonic_ms() < end_ms) {
+        if (!wait_check(&wait, err)) {
+            return false;
+        }
+        poll(NULL, 0, STEP_MS);
+    }
+    return true;
+}
+
 static void standby_tell_outside(const struct ledger_topic *it, bool *is_told)
 {
     wait_tell_brokers("the group '%s' hasn't taken this process in", it->name);
@@ -117,10 +191,7 @@ bool standby_await_turn(struct ledger_topic *it, bool waits, bool *is_due_out, s
         }
         *(is_inside ? &inside_ms : &outside_ms) = now_ms;
         if (!waits && now_ms - outside_ms >= session_ms + REBALANCE_MS) {
-            return err_set(err, ERR_LOCKED, 0,
-                           "another process runs the job, here or on another machine: it is in "
-                           "the group '%s'. Stop it, and the standbys first",
-                           it->name);
+            return standby_refuse_running(it, err);
         }
         if (is_inside && waits && !it->is_standby) {
             log_notice("standby: another process runs the job; this one takes over when that ends");
@@ -143,4 +214,6 @@ void standby_leave(struct ledger_topic *it)
     }
     membership_free(it->membership);
     strlist_deinit(&it->subscription);
+    it->membership = NULL;
+    it->is_chosen = it->is_standby = false;
 }

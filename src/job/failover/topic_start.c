@@ -7,7 +7,8 @@
  *           keep the file, or restore ◄─ check the sum ◄─ read it all ◄─ its head → judge
  *
  * So a wrong setting fences nobody, and each start checks the topic. The second verdict decides:
- * until the fence, the last owner could write. */
+ * until the fence, the last owner could write. Both verdicts also say whether this process may run
+ * the job (topic_admit.c). */
 #include "job/failover/ledger_topic_internal.h"
 
 #include "base/clock.h"
@@ -18,7 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { AGAIN_MS = 500 };
+enum { AGAIN_MS = 500, INIT_PATIENCE_MS = 30000 };
 
 /* ---- the verdict ---- */
 
@@ -106,43 +107,78 @@ static bool start_create_topic(struct ledger_topic *it, struct err *err)
     return topic_known(it)->partitions > 0 || topic_refuse_lost(it, "is gone", err);
 }
 
-static bool start_look(struct ledger_topic *it, struct err *err)
+static bool start_judge(struct ledger_topic *it, struct topic_look *look, struct err *err)
 {
-    struct ledger_image tail;
-    struct offset_span log;
-    struct local_ledger local;
-    bool restores;
+    return topic_judge(it, it->file.path, &look->tail.head, false, &look->local, &look->restores,
+                       err);
+}
 
+static bool start_look(struct ledger_topic *it, struct topic_look *look, struct err *err)
+{
     return topic_await(it, 0, err) &&
            (topic_known(it)->partitions > 0 || start_create_topic(it, err)) &&
-           topic_check(it, err) && topic_read_tail(it, 0, &tail, &log, err) &&
-           topic_judge(it, it->file.path, &tail.head, false, &local, &restores, err);
+           topic_check(it, err) && topic_read_tail(it, 0, &look->tail, &look->log, err) &&
+           start_judge(it, look, err);
+}
+
+/* K11, the recovery tool. The group may give the partition to any member while it has no owner. So
+ * the tool doesn't join beside another member, and gives the partition up if one has come since. */
+static bool start_await_turn(struct ledger_topic *it, bool stands_by, bool *is_due_out,
+                             struct err *err)
+{
+    const bool is_tool = it->definition.text == NULL;
+
+    if (it->is_standby) {
+        topic_end_reading(it);
+    }
+    return (!is_tool || standby_await_alone(it, err)) &&
+           standby_await_turn(it, stands_by, is_due_out, err) &&
+           (!is_tool || standby_await_alone(it, err));
 }
 
 /* Afterwards only this process can write, until another one fences. */
-static bool start_claim(struct ledger_topic *it, bool stands_by, struct ledger_image *tail_out,
-                        struct offset_span *log_out, struct err *err)
+static bool start_fence(struct ledger_topic *it, struct topic_look *look, struct err *err)
 {
+    return writer_fence(it, err) &&
+           writer_claim(it, LEDGER_KEY_OWNER, it->replica.timeline.id, err) &&
+           topic_read_tail(it, it->writer.last_offset + 1, &look->tail, &look->log, err) &&
+           topic_check_writer(it, &look->tail, err) && start_judge(it, look, err) &&
+           admit_check(it, look, err);
+}
+
+static bool start_claim(struct ledger_topic *it, bool stands_by, struct topic_look *look,
+                        struct err *err)
+{
+    struct err told = {0};
     struct wait wait;
 
     for (;;) {
         bool is_due = false;
 
-        if (!start_look(it, err)) {
+        if (!start_look(it, look, err) || !admit_check(it, look, err)) {
             return false;
         }
-        if (it->is_standby) {
+        if (it->obstacle.kind != ERR_NONE) {
+            *err = it->obstacle;
+            writer_close(&it->writer);
             topic_end_reading(it);
+            if (!stands_by || !standby_stay_out(it, strcmp(told.text, err->text) != 0, err)) {
+                return false;
+            }
+            told = it->obstacle;
+            continue;
         }
-        if (!standby_await_turn(it, stands_by, &is_due, err)) {
+        if (!start_await_turn(it, stands_by, &is_due, err)) {
             return false;
         }
         if (is_due) {
             continue;
         }
-        if (writer_fence(it, err) && writer_claim(it, err) &&
-            topic_read_tail(it, it->writer.last_offset + 1, tail_out, log_out, err)) {
-            return topic_check_writer(it, tail_out, err);
+        if (start_fence(it, look, err)) {
+            if (it->obstacle.kind == ERR_NONE) {
+                return true;
+            }
+            continue;
         }
         if (err->kind != ERR_PRODUCER) {
             return false;
@@ -196,28 +232,28 @@ static void start_tell(const struct ledger_topic *it, const struct local_ledger 
     }
 }
 
-bool ledger_topic_take_over(struct ledger_topic *it, bool stands_by, struct err *err)
+static bool start_take_over(struct ledger_topic *it, bool stands_by, struct err *err)
 {
     const char *path = it->file.path;
     struct ledger_restore *restore = NULL;
+    struct topic_look look;
+    const struct ledger_head *head = &look.tail.head;
     struct local_ledger local;
-    struct ledger_image tail;
-    struct offset_span log;
     int64_t begun_ms;
     bool restores;
     bool ok;
 
-    if (!topic_connect(it, err) || !start_claim(it, stands_by, &tail, &log, err)) {
+    if (!topic_connect(it, err) || !start_claim(it, stands_by, &look, err)) {
         return false;
     }
     begun_ms = clock_monotonic_ms();
-    if (!topic_judge(it, path, &tail.head, true, &local, &restores, err)) {
+    if (!topic_judge(it, path, head, true, &local, &restores, err)) {
         return false;
     }
-    it->log_start = log.from;
-    it->replica.acknowledged = it->replica.timeline.commits = tail.head.timeline.commits;
+    it->log_start = look.log.from;
+    it->replica.acknowledged = it->replica.timeline.commits = head->timeline.commits;
     ok = (!restores || ledger_restore_open(path, &restore, err)) &&
-         topic_read_image(it, &tail.head, log, restore, err) &&
+         topic_read_image(it, head, look.log, restore, err) &&
          start_check_image(it, !restores && local.state == LOCAL_SOUND, err) &&
          (!restores || ledger_restore_finish(restore, &it->image.head, err));
     ledger_restore_close(restore);
@@ -231,4 +267,39 @@ bool ledger_topic_take_over(struct ledger_topic *it, bool stands_by, struct err 
         it->replica.timeline.commits = local.timeline.commits;
     }
     return true;
+}
+
+bool ledger_topic_take_over(struct ledger_topic *it, bool stands_by, struct err *err)
+{
+    return job_definition_read(it->config, &it->definition, err) &&
+           start_take_over(it, stands_by, err);
+}
+
+bool ledger_topic_borrow(struct ledger_topic *it, struct err *err)
+{
+    return start_take_over(it, false, err);
+}
+
+/* ---- before the first start ---- */
+
+bool ledger_topic_name_first(const struct config *config, struct err *err)
+{
+    const struct patience patience = {.timeout_ms = INIT_PATIENCE_MS};
+    struct ledger_topic *it;
+    struct topic_look look;
+    bool ok = ledger_topic_open(config, &patience, &it, err) && topic_connect(it, err) &&
+              start_look(it, &look, err) && admit_check_first(it, &look, err);
+
+    if (ok && look.tail.head.timeline.id[0] == '\0') {
+        ok = writer_fence(it, err) && writer_claim(it, LEDGER_KEY_FIRST, look.local.uuid, err);
+        if (ok) {
+            log_notice("the job begins with this ledger; other machines wait until it starts here");
+        }
+    } else if (ok && look.restores) {
+        log_warning("ledger.topic '%s' has a ledger already, and the next start replaces this one "
+                    "with it. To edit that ledger, see oncesink-failover(7)",
+                    it->name);
+    }
+    ledger_topic_close(it);
+    return ok;
 }

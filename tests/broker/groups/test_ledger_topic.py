@@ -13,6 +13,7 @@ import sqlite3
 import struct
 import subprocess
 import time
+import urllib.error
 import urllib.request
 
 import pytest
@@ -61,6 +62,11 @@ class Machines:
         self.all.append(Service(self.folder / str(len(self.all)), settings))
         self.all[-1]._write_settings()
         return self.all[-1]
+
+    def with_sql(self, text, **more):
+        path = self.folder / f"{len(self.all)}.sql"
+        path.write_text(text)
+        return self.new(**{"pipeline.sql": path, **more})
 
     def send(self, count=20):
         self.topics("produce", records=[{"topic": self.input, "partition": n % 2, "value": encoded(json.dumps({"n": n}))}
@@ -233,6 +239,144 @@ def test_a_run_to_the_end_is_no_standby(machines):
     first = machines.new().start()
     refused(machines.new(), 75, "another process runs the job")
     machines.await_delivered(first)
+
+
+# ── the job's definition ──
+
+REPLACED = "won't run the job"
+
+
+def marking(word):
+    """Its tokens begin with the word."""
+    return SENDS.replace("hex(", f"'{word}' || hex(")
+
+
+def printed_revision(machine):
+    return re.search(r"job\.revision = (\S+)", machine.log())[1]
+
+
+def ask(machine, *arguments, sample=""):
+    return Answer(subprocess.run([program(), *arguments, machine.file], input=sample, capture_output=True, text=True, timeout=60))
+
+
+def test_replaced_sql_never_works_and_keeps_no_sound_standby_from_the_job(machines):
+    old = machines.deliver(machines.new(**{"http.listen": LISTEN}))
+    new = machines.with_sql(marking("new")).start()
+    machines.await_delivered(new)
+    old.start(ready=False).await_log(f"{REPLACED}, which has gone on with another pipeline.sql\\.")
+    with pytest.raises(urllib.error.HTTPError, match="503"):
+        http(old, "/readyz")
+    sound = machines.with_sql(f"-- the same\n{marking('new').replace(' FROM ', '\n  from ')}")
+    sound.start(ready=False).await_log("standby: ")
+    new.kill()
+    machines.await_delivered(sound)
+    assert "definition is replaced" in new.log() and "definition is replaced" not in sound.log()
+    assert [token[:3] for _, token in machines.delivered()[20:]] == ["new"] * 40
+    assert "standby: " not in old.log() and not list(old.folder.glob("*.copy"))
+    old.stop()
+
+
+def test_a_rollback_needs_the_printed_revision_also_after_a_command_of_the_tool(machines):
+    old = machines.deliver(machines.new())
+    new = machines.deliver(machines.with_sql(marking("new")))
+    assert recover("mend", old.file, "--yes").code == 0
+    refused(old, 78, REPLACED)
+    checked = ask(old, "--check=brokers")
+    assert checked.code == 77 and f"job.revision = {printed_revision(old)}" in checked.text, checked
+    old.settings["job.revision"] = printed_revision(old)
+    machines.deliver(old)
+    refused(new, 78, "another job.revision, pipeline.sql.")
+
+
+def test_of_waiting_standbys_only_one_that_came_after_the_current_definition_takes_over(machines):
+    first = machines.new().start()
+    machines.await_delivered(first)
+    earlier, current, later = standbys = [machines.with_sql(marking(word)) for word in ("earlier", "current", "later")]
+    for standby in standbys:
+        standby.start(ready=False).await_log("standby: ")
+        machines.await_delivered(first)
+    for standby in earlier, later:
+        standby.signal(signal.SIGSTOP)
+    first.stop()
+    machines.await_delivered(current)
+    current.stop()
+    earlier.signal(signal.SIGCONT)
+    earlier.await_log(REPLACED)
+    later.signal(signal.SIGCONT)
+    machines.await_delivered(later)
+    assert [token[:5] for _, token in machines.delivered()[-40:]] == ["curre"] * 20 + ["later"] * 20
+
+
+def test_a_start_that_fails_replaces_nothing(machines):
+    machine = machines.deliver(machines.new())
+    failing = machines.with_sql(marking("new"))
+    assert failing.run("--until-end", failpoint="start-after-ask:kill") == -9 and "has this ledger" in failing.log()
+    machines.deliver(machine)
+
+
+def test_a_standby_whose_sql_file_changes_ends_with_75(machines):
+    first, standby = machines.new().start(), machines.with_sql(SENDS)
+    machines.await_delivered(first)
+    standby.start(ready=False).await_log("standby: ")
+    standby.settings["pipeline.sql"].write_text(marking("new"))
+    first.stop()
+    assert standby.wait() == 75 and "has changed since this process began" in standby.log()
+    machines.deliver(standby)
+
+
+def test_a_schema_file_counts_by_its_content(machines):
+    def reading(name, kind):
+        (machines.folder / name).write_text(json.dumps({"type": "record", "name": "r", "fields": [{"name": "n", "type": kind}]}))
+        return machines.new(**{"key.format": f"avro:{machines.folder / name}"})
+    for machine in reading("a.avsc", "int"), reading("b.avsc", "long"):
+        machines.deliver(machine)
+    refused(reading("c.avsc", "int"), 78, "another key.format.")
+
+
+def test_a_ledger_without_a_stored_definition_has_that_of_its_last_start(machines):
+    machine = machines.deliver(machines.new(**{"ledger.topic": None}))
+    machine.settings.update(machines.with_sql(marking("new")).settings | {"ledger.path": machine.ledger})
+    machines.deliver(machine)
+    refused(machines.new(), 78, REPLACED)
+
+
+def test_settings_with_no_input_in_common_are_another_job_unless_the_revision_is_new(machines):
+    machines.settings["job.revision"] = "1"
+    first, other = machines.new().start(), f"{machines.input}2"
+    machines.topics("create_topics", topics={other: {"partitions": 1}})
+    machines.await_delivered(first)
+    for revision in None, "1":
+        copy = machines.new(**{"input.topics": other, "job.revision": revision}).start(ready=False)
+        assert copy.wait() == 78 and "has no input in common" in copy.log()
+    first.stop()
+    copy.settings["job.revision"] = printed_revision(copy)
+    assert copy.run("--until-end") == 0, copy.log()
+
+
+def test_a_standby_and_the_checks_hold_new_sql_against_the_ledger_in_the_topic(machines):
+    first = machines.new().start()
+    machines.await_delivered(first)
+    unfit = machines.with_sql(SENDS.replace("(n INTEGER,", "(shop TEXT, n INTEGER,").replace("tickets SELECT", "tickets SELECT 1,"))
+    assert ask(unfit, "--check").code == 0
+    checked = ask(unfit, "--check=brokers")
+    assert checked.code == 78 and "tickets" in checked.complaint, checked
+    for machine, words in (unfit, "tickets"), (machines.with_sql(SENDS.replace("hex(", "hexx(")), "hexx"):
+        assert machine.start(ready=False).wait() == 78 and words in machine.log() and "standby: " not in machine.log()
+    counting = machines.with_sql(f"{TABLE}INSERT INTO output (value) SELECT 'rows: ' || count(*) FROM tickets;")
+    assert "rows: 21" in ask(counting, "--try", sample='{"payload":{"n":1}}').text
+    assert not list(counting.folder.glob("ledger-copy.*"))
+
+
+def test_the_ledger_of_init_begins_though_another_machine_starts_first(machines):
+    filled, other = machines.new(), machines.new()
+    assert filled.run("--init") == 0, filled.log()
+    query(filled, "CREATE TABLE rates AS SELECT 19")
+    assert other.run("--init") == 77 and "which --init has made elsewhere" in other.log()
+    other.start(ready=False).await_log("which --init has made elsewhere")
+    machines.await_delivered(filled.start())
+    filled.stop()
+    machines.await_delivered(other)
+    assert query(other, "SELECT * FROM rates") == [(19,)]
 
 
 # ── whose ledger goes on ──
@@ -541,3 +685,27 @@ def test_beside_a_running_job_the_tool_only_reads(machines):
     assert "a copy" not in recover("status", owner.file).complaint
     machines.await_delivered(owner)
     assert "replacing its producer" not in owner.log()
+
+
+def test_the_tool_takes_no_job_over_between_two_owners(machines):
+    """The standby is frozen, so it is in the group, and doesn't take its turn. Its session outlasts the tool's patience."""
+    owner = machines.new().start()
+    machines.await_delivered(owner)
+    standby = machines.new(**{"session.timeout.ms": 300_000, "request.timeout.ms": 300_001})
+    standby.start(ready=False).await_log("standby: ")
+    standby.signal(signal.SIGSTOP)
+    owner.kill()
+    done = recover("mend", owner.file, "--yes")     # as the same static member, it would get the partition at once
+    assert done.code == 75 and "another process runs the job" in done.complaint, done
+    standby.signal(signal.SIGCONT)
+    machines.await_delivered(standby)
+
+
+def test_status_on_a_third_machine_says_whether_the_job_runs(machines):
+    owner, third = machines.new().start(), machines.new()
+    machines.await_delivered(owner)
+    for answer in recover("status", third.file), ask(third, "--status"):
+        assert "on another machine" in answer.text and "none is running" not in answer.text, answer
+    assert recover("status", third.file, "--json").json()["running"] is True
+    owner.stop()
+    await_true("the group is empty", lambda: "none is running" in recover("status", third.file).text)

@@ -145,20 +145,20 @@ static bool ask_ages(const struct config *config, struct ledger *ledger, char **
     return true;
 }
 
-static bool print_status(const struct command_line *line, struct config *config, const char *path,
-                         struct err *err)
+static bool print_status(const struct command_line *line, struct config *config,
+                         const struct ledger_view *view, struct err *err)
 {
     bool shows_members = config != NULL && config->group_share && !line->json;
     struct ledger *ledger = NULL;
     char *ages = NULL;
     bool ok;
 
-    if (shows_members && access(path, F_OK) != 0) {
+    if (shows_members && access(view->path, F_OK) != 0) {
         return members_print(config, stdout, err); /* no member runs here */
     }
-    ok = ledger_open_to_read(path, &ledger, err) &&
+    ok = ledger_open_to_read(view->path, &ledger, err) &&
          (config == NULL || ask_ages(config, ledger, &ages, err)) &&
-         ledger_status_print(ledger, ages, stdout, line->json, err);
+         ledger_status_print(ledger, ages, view->elsewhere, stdout, line->json, err);
     free(ages);
     ledger_close(ledger);
     return ok && (!shows_members || (puts("") >= 0 && members_print(config, stdout, err)));
@@ -174,7 +174,7 @@ int cmd_status(int argc, char **argv)
 
     command_line_parse(argc, argv, &USAGE, &arguments);
     good = command_line_open(&arguments, &config, &view, &err) &&
-           print_status(&arguments, config, view.path, &err);
+           print_status(&arguments, config, &view, &err);
     ledger_view_close(&view);
     config_free(config);
     return good ? 0 : command_line_failed(&err);

@@ -83,7 +83,7 @@ static bool survey_find_ledger(struct survey *survey, enum ledger_use use, struc
         survey->view.path = mem_text(config->ledger_path);
         log_set_level(LOG_WARNING); /* it tells of a file that is moved away */
         ok = ledger_topic_open(config, &survey->patience, &survey->ledger_topic, err) &&
-             ledger_topic_take_over(survey->ledger_topic, false, err);
+             ledger_topic_borrow(survey->ledger_topic, err);
         is_empty = ledger_topic_is_empty(survey->ledger_topic);
     }
     if (ok && is_empty) {
