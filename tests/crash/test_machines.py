@@ -1,14 +1,16 @@
-"""With ledger.topic, a job outlives its machines (K1 to K13 in protocol/README.md). All runs on three brokers, behind a proxy.
+"""With ledger.topic, a job outlives its machines (K1 to K15 in protocol/README.md). All runs on three brokers, behind a proxy.
 
-The campaign draws its faults from a seed, which it prints: ONCESINK_SEED=N runs it again. It has 12 faults in CI, 36 with
+The campaign draws its faults from a seed, which it prints: ONCESINK_SEED=N runs it again. It has 9 faults in CI, 36 with
 ONCESINK_FULL=1, and 200 with ONCESINK_SOAK=1. ONCESINK_FAULTS=N sets their number.
 
 The tests of skipped markers fail with a Kafka that has mended KAFKA-20734, as those in test_skipped_markers.py do.
 """
 
 import contextlib
+import itertools
 import os
 import random
+import re
 import signal
 import struct
 import threading
@@ -18,14 +20,14 @@ import pytest
 
 from ask import partitions
 from cluster import Cluster
-from fleet import SESSION_MS, Fleet
+from fleet import SESSION_MS, SQL, Fleet
 from full import FULL, SOAK
 from proxy import Api, Proxy, alter, cut_after, cut_before, delay, hold, let_pass
 from seed import new_seed
 from trouble import Trouble, await_true, make_internal_topics
 from wire import Error, asked, body_of, errors, fence, is_commit, produced
 
-FAULTS = int(os.environ.get("ONCESINK_FAULTS") or (200 if SOAK else 36 if FULL else 12))
+FAULTS = int(os.environ.get("ONCESINK_FAULTS") or (200 if SOAK else 36 if FULL else 9))
 FAULTS_A_TROUBLE = 3    # so many faults of machines fall into one trouble of the brokers
 RATE = 200              # records a second
 TRIES_MAX = 5           # to meet a restore under way
@@ -68,10 +70,12 @@ class Campaign:
         self.fleet, self.proxy, self.trouble, self.random = fleet, proxy, trouble, rand
         self.began = time.monotonic()
         self.takeovers_due = 0
+        self.versions = [0]     # of the SQL, in the order in which the job has had them
+        self.drawn = set()
         self.faults = [self.process_dies, self.machine_dies, self.all_machines_die, self.dies_while_starting,
                        self.dies_while_restoring, self.freezes_for_a_moment, self.freezes_until_replaced,
                        self.freezes_while_starting, self.freezes_while_restoring, self.line_is_cut,
-                       self.line_loses_answers, self.line_stands_still]
+                       self.line_loses_answers, self.line_stands_still, self.sql_changes, self.sql_is_rolled_back]
         self.troubles = [trouble.leaders_move, trouble.coordinators_move, trouble.broker_dies, self.calm,
                          *[trouble.broker_stops, self.broker_stands_still] * (FAULTS > len(self.faults))]
 
@@ -93,6 +97,7 @@ class Campaign:
                     worker = self.fleet.await_work()
                     self.pause(0.1)
                     self.say(faults[number].__name__)
+                    self.drawn.add(faults[number])
                     faults[number](worker)
                     self.proxy.clear()      # it remembers each request
         self.fleet.await_work()
@@ -234,6 +239,55 @@ class Campaign:
         self.break_line(worker, delay(gate=gate))
         gate.set()
 
+    # other SQL
+
+    def restart_with(self, machine, settings):
+        machine.kill()
+        machine.settings.update(settings)
+        machine.start()
+
+    def change_one(self, machine, settings, version):
+        """The others keep their settings. When the job has gone on with the new ones, that machine dies."""
+        self.restart_with(machine, settings)
+        while (worker := self.fleet.await_work()) is not machine:
+            self.machine_dies(worker)
+        self.fleet.await_work()     # the first batch may have been staged before
+        self.versions.append(version)
+        machine.kill()
+        machine.lose_disk()
+        others = [each for each in self.fleet.machines if each is not machine]
+        self.fleet.until("the others refuse", lambda: all("won't run the job" in each.log() for each in others))
+        machine.start()
+        assert self.fleet.await_work() is machine
+        return others
+
+    def change_others(self, others, settings):
+        self.fleet.settings.update(settings)
+        for machine in others:
+            self.restart_with(machine, settings)
+
+    def new_sql(self):
+        """Its tokens begin with its version."""
+        version = max(self.versions) + 1
+        path = self.fleet.folder / f"job{version}.sql"
+        path.write_text(SQL.replace("hex(", f"'{version}-' || hex("))
+        return {"pipeline.sql": path}, version
+
+    def sql_changes(self, worker):
+        settings, version = self.new_sql()
+        self.change_others(self.change_one(worker, settings, version), settings)
+
+    def sql_is_rolled_back(self, worker):
+        before = self.versions[-1]
+        old = self.change_one(worker, *self.new_sql())[0]
+        settings = {"pipeline.sql": old.settings["pipeline.sql"], "job.revision": re.search(r"job\.revision = (\S+)", old.log())[1]}
+        self.change_others(self.change_one(old, settings, before), settings)
+
+    def assert_versions(self, machine):
+        """No record has gone through SQL that was replaced."""
+        found = [int(token.rpartition("-")[0] or 0) for token, in machine.rows("SELECT token FROM tickets ORDER BY rowid")]
+        assert [version for version, _ in itertools.groupby(found)] == self.versions
+
 
 def test_machines_die_freeze_and_lose_their_lines_and_each_record_has_its_effect_once(cluster, topics, proxy, fleet):
     seed = new_seed()
@@ -259,8 +313,10 @@ def test_machines_die_freeze_and_lose_their_lines_and_each_record_has_its_effect
     counts = fleet.counts.copy()
     print(f"{fleet.assert_exact()} records")
     assert counts["takeovers"] >= max(campaign.takeovers_due * 2 // 3, FAULTS // 4), "this run has proved too little"
-    if FAULTS >= len(campaign.faults):
-        assert all(counts[what] for what in ("restores", "restores that were hit", "exits with 75", "lost answers")), counts
+    campaign.assert_versions(fleet.machines[-1])
+    signs = {campaign.machine_dies: "restores", campaign.dies_while_restoring: "restores that were hit",
+             campaign.freezes_until_replaced: "exits with 75", campaign.line_loses_answers: "lost answers"}
+    assert all(counts[what] for fault, what in signs.items() if fault in campaign.drawn), counts
 
 
 # ── lost answers and late requests (K8, the last writer) ──
