@@ -61,6 +61,7 @@ RELAYED: dict[str, list[str | None]] = {
     "stage_drift.c": ["may differ from its source now"],
     "takeover_member.c": ["both read the records between"],
     "topic_pause.c": [None],  # the ledger's error
+    "topic_standby.c": ["is no standby, and won't run the job, which has gone on with another"],
     "topics_inputs.c": ["both read the records between"],
     "topics_definition.c": ["isn't there: the job goes on without it"],
     "warning.c": [None],  # its callers count

@@ -1,4 +1,4 @@
-"""With ledger.topic, a job outlives its machines (K1 to K15 in protocol/README.md). All runs on three brokers, behind a proxy.
+"""With ledger.topic, a job outlives its machines (K1 to K17 in protocol/README.md). All runs on three brokers, behind a proxy.
 
 The campaign draws its faults from a seed, which it prints: ONCESINK_SEED=N runs it again. It has 9 faults in CI, 36 with
 ONCESINK_FULL=1, and 200 with ONCESINK_SOAK=1. ONCESINK_FAULTS=N sets their number.

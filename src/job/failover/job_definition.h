@@ -1,4 +1,4 @@
-/* K14, the job's definition: the SQL, the schema files, and the settings that name inputs, outputs
+/* K16, the job's definition: the SQL, the schema files, and the settings that name inputs, outputs
  * and their mapping. The ledger keeps the current definition and all that were replaced. Without
  * that, a standby could bring old SQL back.
  *

@@ -33,7 +33,7 @@ void ledger_topic_close(struct ledger_topic *it);
 
 /* K6, the start. Afterwards the file at ledger.path is the job's newest ledger, or there is none.
  * `stands_by`: waits while another process runs the job; else that is ERR_LOCKED. It also waits,
- * outside the group, while it may not run the job (K14, the job's definition; K15, the first
+ * outside the group, while it may not run the job (K16, the job's definition; K17, the first
  * ledger). ERR_SETTINGS: the topic isn't this job's, or the SQL doesn't fit its ledger.
  * ERR_DECISION: a person must choose a ledger, or give a permission. */
 MUST_CHECK bool ledger_topic_take_over(struct ledger_topic *it, bool stands_by, struct err *err);
@@ -42,7 +42,7 @@ MUST_CHECK bool ledger_topic_take_over(struct ledger_topic *it, bool stands_by, 
  * of the job is in the group, even a standby. */
 MUST_CHECK bool ledger_topic_borrow(struct ledger_topic *it, struct err *err);
 
-/* K15, the first ledger. --init has made the file at ledger.path, and has closed it. If the topic
+/* K17, the first ledger. --init has made the file at ledger.path, and has closed it. If the topic
  * has no ledger, no new one on another machine begins the job from now on. ERR_DECISION: the topic
  * names another ledger of --init. */
 MUST_CHECK bool ledger_topic_name_first(const struct config *config, struct err *err);
@@ -108,7 +108,7 @@ MUST_CHECK bool ledger_view_open(const struct config *config, bool is_strict,
 /* The same for --try, which can do without a ledger: each error is only a warning. */
 void ledger_view_try(const struct config *config, struct ledger_view *view);
 
-/* The view has a ledger. ERR_SETTINGS: a start would not run the job with these settings (K14, the
+/* The view has a ledger. ERR_SETTINGS: a start would not run the job with these settings (K16, the
  * job's definition). */
 MUST_CHECK bool ledger_view_judge(const struct config *config, const struct ledger_view *view,
                                   struct err *err);

@@ -127,7 +127,7 @@ bool topic_refuse_damage(const struct ledger_topic *it, struct err *err);
 MUST_CHECK bool admit_check(struct ledger_topic *it, const struct topic_look *look,
                             struct err *err);
 
-/* K15, the first ledger. ERR_DECISION: the job begins with another one. */
+/* K17, the first ledger. ERR_DECISION: the job begins with another one. */
 MUST_CHECK bool admit_check_first(const struct ledger_topic *it, const struct topic_look *look,
                                   struct err *err);
 

@@ -1,10 +1,10 @@
 /* May this process run the job? A start asks at each look at the topic, and last after the fence.
  *
- * K14, the job's definition. The head has the digest of the current definition, so a process with
+ * K16, the job's definition. The head has the digest of the current definition, so a process with
  * that digest reads nothing more. Any other process judges itself by the ledger, once for each
  * current definition. If it must restore a copy for that, it compiles its SQL there, too.
  *
- * K15, the first ledger. A topic without a head may name the ledger that --init has made. */
+ * K17, the first ledger. A topic without a head may name the ledger that --init has made. */
 #include "job/failover/ledger_topic_internal.h"
 
 #include "job/stage/pipeline.h"

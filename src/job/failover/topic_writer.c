@@ -184,12 +184,11 @@ static bool writer_commit(struct ledger_topic *it, const struct patience *patien
     return true;
 }
 
-bool writer_claim(struct ledger_topic *it, struct err *err)
+bool writer_claim(struct ledger_topic *it, const char *key, char id[UUID_SIZE], struct err *err)
 {
     it->writer.last_offset = -1;
     it->writer.went_back = false;
-    return (writer_begin(&it->writer, err) &&
-            writer_put(it, LEDGER_KEY_OWNER, it->replica.timeline.id, UUID_SIZE - 1, err) &&
+    return (writer_begin(&it->writer, err) && writer_put(it, key, id, UUID_SIZE - 1, err) &&
             writer_commit(it, &it->patience, err)) ||
            err_wrap(err, "ledger.topic '%s'", it->name);
 }
@@ -259,6 +258,7 @@ bool writer_send(void *arg, const struct ledger_changes *changes, struct err *er
                        "a request of the last transaction had no clean answer");
     }
     sync.head.sum = it->image.sum;
+    sync.head.digest = it->digest;
     snprintf(sync.head.job, sizeof(sync.head.job), "%s", it->config->job_name);
     sync.pages = mem_array(changes->count + removed, sizeof(*sync.pages));
     sync.bytes = mem_zero(sync.head.page_size);

@@ -158,7 +158,7 @@ static struct schema *loading_make(struct loading *loading, const struct config_
     return schema;
 }
 
-struct schema *schema_load(const struct config_format *format, struct err *err)
+struct schema *schema_load(const struct config_format *format, uint64_t *hash, struct err *err)
 {
     char *path = mem_print("%.*s", format->file_size, format->file);
     struct loading *loading = mem_zero(sizeof(*loading));
@@ -168,6 +168,10 @@ struct schema *schema_load(const struct config_format *format, struct err *err)
     loading->err = err;
     schema = loading_make(loading, format);
     for (size_t i = 0; i < loading->count; i++) {
+        if (hash != NULL) {
+            *hash = bytes_fnv(
+                *hash, (struct bytes){loading->files[i].at, (int64_t)loading->files[i].size});
+        }
         free((void *)(uintptr_t)loading->files[i].at);
     }
     strlist_deinit(&loading->imports);

@@ -5,7 +5,8 @@
 #include "config/config_format.h"
 #include "job/serde/schema.h"
 
-/* Reads the file, and those that a .proto file imports. NULL: ERR_SETTINGS names the file. */
-struct schema *schema_load(const struct config_format *format, struct err *err);
+/* Reads the file, and those that a .proto file imports. NULL: ERR_SETTINGS names the file.
+ * Adds their bytes to *hash (bytes_fnv), unless that is NULL. */
+struct schema *schema_load(const struct config_format *format, uint64_t *hash, struct err *err);
 
 #endif

@@ -97,7 +97,7 @@ static bool serde_load(struct serde *serde, enum part part, struct err *err)
     const char *first;
     const char *outer;
 
-    serde->fixed[part] = schema_load(format, err);
+    serde->fixed[part] = schema_load(format, NULL, err);
     if (serde->fixed[part] == NULL) {
         return err_wrap(err, "%s.format", PART_NAMES[part]);
     }
