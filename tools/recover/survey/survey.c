@@ -86,7 +86,7 @@ static bool survey_find_ledger(struct survey *survey, enum ledger_use use, struc
         /* A command doesn't serve the standbys' group, and must keep the job until it ends. */
         survey->config->max_poll_interval_ms = config_row("max.poll.interval.ms")->max;
         ok = ledger_topic_open(config, &survey->patience, &survey->ledger_topic, err) &&
-             ledger_topic_take_over(survey->ledger_topic, false, err);
+             ledger_topic_borrow(survey->ledger_topic, err);
         is_empty = ledger_topic_is_empty(survey->ledger_topic);
     }
     if (ok && is_empty) {
