@@ -45,8 +45,8 @@ static bool read_marks(const struct check *check, struct group_offset **items_ou
                               OFFSETS_AS_THEY_ARE, items, count, &check->patience, err);
 }
 
-/* The verdict on the group's marks; its batch is −1 if there is none. *foreign_out: how many offsets
- * have no mark. */
+/* The verdict on the group's marks; its batch is −1 if there is none. *foreign_out: how many
+ * offsets have no mark. */
 static bool find_mark(const struct check *check, struct mark_found *found_out, size_t *foreign_out,
                       struct err *err)
 {

@@ -243,8 +243,8 @@ static bool mark_judge(struct recovery *recovery, const struct group_offset *ite
 
 /* O4, the missing mark. The look at the outputs' ends (output_scan.c) comes too late for
  * transactional SQL, which names its outputs only after the mark is written again. And it misses
- * what a lost ledger has sent to a busy output. A batch in doubt names its outputs, and its recovery
- * reads them. */
+ * what a lost ledger has sent to a busy output. A batch in doubt names its outputs, and its
+ * recovery reads them. */
 static bool check_earlier_run(struct recovery *recovery, struct err *err)
 {
     struct runtime *runtime = recovery->runtime;

@@ -181,8 +181,8 @@ static bool takeover_drop_deleted(struct takeover_run *run, struct err *err)
     return true;
 }
 
-/* I4, this topic's offset; R8, an output that lost records. The group takes an offset by its topic's
- * name, also after that topic was created again. A database has offsets of its own. */
+/* I4, this topic's offset; R8, an output that lost records. The group takes an offset by its
+ * topic's name, also after that topic was created again. A database has offsets of its own. */
 static bool takeover_check_topics(struct takeover_run *run, struct err *err)
 {
     struct topics *topics = run->recovery->topics;

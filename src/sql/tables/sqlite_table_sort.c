@@ -1,7 +1,7 @@
 /* Rows wait here for one of two reasons:
  *
  *   - With the run's `sort_bytes`, they are written in the order of their keys. Then a page of the
- *     key's index is read and written once for all of them. Otherwise each random key needs another.
+ *     key's index is read and written once for all of them. Otherwise each key needs another.
  *   - In a table without a key, one statement inserts several rows.
  *
  * A row that can wait is copied. The copies are written when they fill their memory, and at the end

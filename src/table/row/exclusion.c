@@ -376,7 +376,8 @@ static struct cutting cutting_try(struct field_map *map, yyjson_val *row)
     return cutting;
 }
 
-/* Walks the key. A table gets a key that is no object whole, so there a name counts at any depth. */
+/* Walks the key. A table gets a key that is no object whole, so there a name counts at any
+ * depth. */
 static struct cutting cutting_try_key(struct field_map *map, const struct change_part *key)
 {
     struct cutting cutting = {.map = map, .is_withholding = true, .is_key = true, .key.size = -1};

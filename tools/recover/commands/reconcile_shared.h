@@ -11,9 +11,9 @@
  * would do without --yes. */
 MUST_CHECK bool reconcile_shared(struct survey *survey, struct err *err);
 
-/* `forget` in the group (I4, this topic's offset). *is_old_out: the ledger, a mark or the last copies
- * show another topic, or nothing shows any. With --yes the partitions then get their first offset,
- * unless theirs is of today's topic. Asks for the topics again. */
+/* `forget` in the group (I4, this topic's offset). *is_old_out: the ledger, a mark or the last
+ * copies show another topic, or nothing shows any. With --yes the partitions then get their first
+ * offset, unless theirs is of today's topic. Asks for the topics again. */
 MUST_CHECK bool reconcile_shared_forget(struct survey *survey, bool in_ledger, bool *is_old_out,
                                         struct err *err);
 

@@ -12,8 +12,8 @@
 #include "protocol/verdicts.h"
 #include "recover/survey/survey.h"
 
-/* The start's verdict (protocol/verdicts.h): by `evidence`, and by the marks and the database as far
- * as the survey has asked for them. */
+/* The start's verdict (protocol/verdicts.h): by `evidence`, and by the marks and the database as
+ * far as the survey has asked for them. */
 MUST_CHECK bool outdated_judge(const struct survey *survey, const struct evidence *evidence,
                                enum mark_verdict *verdict_out, struct err *err);
 

@@ -20,7 +20,8 @@ MUST_CHECK bool shared_marks_write(struct survey *survey, struct err *err);
  * Sets `to` if there is one, else to −1. `tells`: the answer gets the loss. */
 void shared_marks_drop_outputs(struct survey *survey, struct survey_partition *input, bool tells);
 
-/* Does that for all marks, and with --yes writes them, so members go on. Asks for the topics again. */
+/* Does that for all marks, and with --yes writes them, so members go on. Asks for the topics
+ * again. */
 MUST_CHECK bool shared_marks_accept_outputs(struct survey *survey, struct err *err);
 
 /* skip --record without a ledger: moves the group's offset past the record (G13, up to the bad

@@ -299,8 +299,8 @@ MUST_CHECK bool survey_ask_members(const struct survey *survey, enum side side, 
 MUST_CHECK bool survey_ask_marks(struct survey *survey, enum group_offsets_reading reading,
                                  struct err *err);
 
-/* survey_ask_topics_for, and survey_ask_marks for the inputs that the job reads, which it keeps. The
- * outputs also have those that only the marks know, since SQL has named them. */
+/* survey_ask_topics_for, and survey_ask_marks for the inputs that the job reads, which it keeps.
+ * The outputs also have those that only the marks know, since SQL has named them. */
 MUST_CHECK bool survey_ask_marked(struct survey *survey, struct topics_wanted wanted,
                                   struct err *err);
 
