@@ -379,9 +379,27 @@ static bool take_rebalance(struct membership *membership, rd_kafka_event_t *even
     return list->cnt > 0 || membership_accept(membership, err);
 }
 
-/* Somebody has joined with our instance, and the brokers refuse this client from now on. That may
- * have been a request of our own which came late: so we join again. If it was another process, that
- * does the same, and the older one is refused for the second time. */
+static bool has_member_id(const struct membership *membership)
+{
+    rd_kafka_consumer_group_metadata_t *metadata =
+        rd_kafka_consumer_group_metadata(membership->client);
+    bool has_id = metadata != NULL && *rd_kafka_consumer_group_metadata_member_id(metadata) != '\0';
+
+    if (metadata != NULL) {
+        rd_kafka_consumer_group_metadata_destroy(metadata);
+    }
+    return has_id;
+}
+
+/* The brokers know our instance by another member id, and refuse this client from now on.
+ *
+ * A client without an id has fenced itself. librdkafka forgets the id when the coordinator has been
+ * silent for session.timeout.ms. But it sends heartbeats until we have answered that loss, and a
+ * coordinator that is back takes them for another process'.
+ *
+ * Otherwise somebody has joined with our instance. That may have been a request of our own which
+ * came late: so we join again. If it was another process, that does the same, and the older one is
+ * refused for the second time. */
 static bool check_fenced(struct membership *membership, bool *lost_out, struct err *err)
 {
     char text[256];
@@ -391,19 +409,24 @@ static bool check_fenced(struct membership *membership, bool *lost_out, struct e
     if (code == RD_KAFKA_RESP_ERR_FENCED_INSTANCE_ID && membership->fenced) {
         return true; /* the loss waits to be accepted */
     }
-    if (code == RD_KAFKA_RESP_ERR_FENCED_INSTANCE_ID &&
-        (membership->fenced_ms == 0 || now_ms - membership->fenced_ms >= FENCED_AGAIN_MS)) {
-        log_notice("somebody has taken this process' place in the group '%s': joining again",
-                   membership->group);
-        membership->fenced = *lost_out = true;
-        membership->fenced_ms = now_ms;
-        return true;
-    }
     if (code == RD_KAFKA_RESP_ERR_FENCED_INSTANCE_ID) {
-        return err_set(err, ERR_DECISION, (int)code,
-                       "another process runs with a copy of this ledger (%s), and has taken this "
-                       "one's place in the group '%s'; delete the ledger here, nothing is lost",
-                       membership->config->ledger_path, membership->group);
+        if (!has_member_id(membership)) {
+            log_notice("this process' session in the group '%s' has ended: joining again",
+                       membership->group);
+        } else if (membership->fenced_ms == 0 ||
+                   now_ms - membership->fenced_ms >= FENCED_AGAIN_MS) {
+            log_notice("somebody has taken this process' place in the group '%s': joining again",
+                       membership->group);
+            membership->fenced_ms = now_ms;
+        } else {
+            return err_set(err, ERR_LOCKED, (int)code,
+                           "this process has lost its place in the group '%s' twice within a "
+                           "minute. Brokers in trouble can cause that, and so can a process with a "
+                           "copy of the ledger %s. If there is none, start this one again",
+                           membership->group, membership->config->ledger_path);
+        }
+        membership->fenced = *lost_out = true;
+        return true;
     }
     return code == RD_KAFKA_RESP_ERR_NO_ERROR ||
            err_set(err, ERR_FAILED, (int)code, "the member of the group '%s' has failed: %s",

@@ -68,8 +68,8 @@ MUST_CHECK bool membership_subscribe(struct membership *membership, struct err *
 void membership_free(struct membership *membership);
 
 /* Serves the handle, without waiting. Call it in every turn of the loop: whoever doesn't for
- * max.poll.interval.ms loses the partitions. ERR_DECISION: another process has the same instance: a
- * copy of this ledger. */
+ * max.poll.interval.ms loses the partitions. ERR_LOCKED, with the cause FENCED_INSTANCE_ID: the
+ * brokers have twice given our instance to somebody else, perhaps to a copy of this ledger. */
 MUST_CHECK bool membership_step(struct membership *membership, struct err *err);
 
 /* What waits. What was given or asked back can be lost meanwhile, so ask after each step.

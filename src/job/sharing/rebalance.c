@@ -20,11 +20,13 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum {
     CHECK_SOON_MS = 3000, /* until the group is checked: after a rebalance, */
     CHECK_MS = 60000,     /* … and later */
     MEMBERSHIP_CHECK_MS = 1000,
+    COPY_PAUSE_MS = 200,
     OUTSIDE_MS = 8000, /* a reason is told within ten seconds */
     OUTSIDE_TOLD_MS = 60000,
 };
@@ -67,6 +69,50 @@ bool members_are_without_us(const struct job *job)
            clock_monotonic_ms() - job->members.outside_ms >= OUTSIDE_MS;
 }
 
+/* Only a copy of the ledger claims a partition with our uuid and an incarnation that we don't
+ * know. */
+static bool marks_prove_copy(struct job *job, bool *is_proved_out, struct err *err)
+{
+    struct group_offset *marks = shared_group_offsets(&job->recovery, err);
+    bool is_known = true;
+    bool ok = marks != NULL;
+
+    for (size_t i = 0; ok && is_known && i < job->topics.inputs.count; i++) {
+        const struct mark_text *text = &marks[i].text;
+
+        if (marks[i].ours && text->hold == MARK_HELD &&
+            strcmp(text->uuid, job->runtime.identity->uuid) == 0) {
+            ok = runtime_knows_mark(&job->runtime, text, &is_known, err);
+        }
+    }
+    free(marks);
+    *is_proved_out = ok && !is_known;
+    return ok;
+}
+
+/* membership_step. If somebody else has our place, only a mark shows that a person must act (G1,
+ * membership). A copy of the ledger gets session.timeout.ms for its claim. */
+static bool membership_serve(struct job *job, struct err *err)
+{
+    const struct config *config = job->runtime.config;
+    int64_t end_ms = clock_monotonic_ms() + config->session_timeout_ms;
+    bool is_proved = false;
+    struct err trouble;
+
+    if (membership_step(job->delivery.membership, err)) {
+        return true;
+    }
+    while (err->kind == ERR_LOCKED && marks_prove_copy(job, &is_proved, &trouble) && !is_proved &&
+           clock_monotonic_ms() < end_ms) {
+        loop_sleep(&job->runtime.loop, COPY_PAUSE_MS);
+    }
+    return is_proved &&
+           err_set(err, ERR_DECISION, err->cause,
+                   "another process runs with a copy of this ledger (%s), and has taken this "
+                   "one's place in the group '%s'; delete the ledger here, nothing is lost",
+                   config->ledger_path, config->group_id);
+}
+
 /* A rebalance ends the batch under way. */
 static bool step_members(void *arg, struct err *err)
 {
@@ -74,7 +120,7 @@ static bool step_members(void *arg, struct err *err)
     const struct membership_partition *partitions;
     size_t count;
 
-    if (!membership_step(job->delivery.membership, err)) {
+    if (!membership_serve(job, err)) {
         return false;
     }
     membership_warn_if_outside(job);
@@ -198,7 +244,7 @@ static bool rebalance_serve(struct job *job, struct err *err)
         group_check_schedule(job, CHECK_SOON_MS);
         change_assignment(job, partitions, count,
                           change == MEMBERSHIP_GIVEN ? PARTITION_ASSIGNED : PARTITION_ELSEWHERE);
-        if (!membership_accept(membership, err) || !membership_step(membership, err)) {
+        if (!membership_accept(membership, err) || !membership_serve(job, err)) {
             return false;
         }
     }

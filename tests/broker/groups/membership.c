@@ -5,6 +5,7 @@
  *     accept                                      the change that waits
  *     commit PARTITION OFFSET                     as a member, with a mark
  *     rejoin
+ *     busy                                        serves nothing until the next line
  *
  * Its output: given, asked_back or lost with partitions of the first input, and what becomes of a
  * commit. It ends with its input, or with an error: then with the error's exit code. For
@@ -74,6 +75,11 @@ static bool obey(struct membership *membership, const char *topic, const char *l
     }
     if (strcmp(line, "rejoin\n") == 0) {
         return membership_rejoin(membership, err);
+    }
+    if (strcmp(line, "busy\n") == 0) {
+        printf("busy\n");
+        poll(&(struct pollfd){.fd = STDIN_FILENO, .events = POLLIN}, 1, -1);
+        return getchar() == '\n';
     }
     commit(membership, topic, line + strlen("commit "));
     return true;

@@ -178,6 +178,30 @@ def test_a_late_copy_of_our_own_joining_ends_nobody(join, proxied, name):
     assert member.hear()[0] == "written"
 
 
+def test_a_session_that_ends_while_the_member_is_busy_is_no_sign_of_a_copy(join, proxied, name):
+    """As in a restart of the coordinator: it keeps the member, but no heartbeat succeeds."""
+    member = join("one")
+    everything = member.take()
+    for _ in range(2):
+        fenced = threading.Event()
+
+        def fail(body, fenced=fenced):
+            if struct.unpack(">h", body[-2:]) == (Error.FENCED_INSTANCE_ID,):
+                fenced.set()
+                return body
+            return body[:-2] + struct.pack(">h", Error.COORDINATOR_LOAD_IN_PROGRESS)
+        member.say("busy")
+        assert member.hear()[0] == "busy"
+        rule = proxied[1].add(alter(fail), api=Api.HEARTBEAT, client=name, times=None)
+        assert fenced.wait(PATIENCE_S)
+        proxied[1].remove(rule)
+        time.sleep(0.5)     # the answer arrives
+        member.say("")
+        assert member.hear() == ("lost", everything)
+        member.say("accept")
+        assert member.take() == everything
+
+
 def test_a_copy_of_a_member_ends_the_older_one(join):
     older = join("same")
     everything = older.take()
@@ -188,8 +212,8 @@ def test_a_copy_of_a_member_ends_the_older_one(join):
         member.say("accept")
         assert member.take() == everything
     word, reason = older.hear()
-    assert word == "ended" and "delete the ledger here, nothing is lost" in reason
-    assert older.process.wait(PATIENCE_S) == 77
+    assert word == "ended" and "twice within a minute" in reason
+    assert older.process.wait(PATIENCE_S) == 75     # the job looks at the marks for more
     copy.say("commit 0 1")
     assert copy.hear()[0] == "written"
 
