@@ -18,6 +18,7 @@ from markers import COMMITTED, HANGING, LOST, advised_aborts, kafka_transactions
 from members import SHARED
 from recover import finish, follow, refuse_to_run, run_to_end
 from service import wait_until
+from shared_sql import lose_ledger
 from trouble import Trouble, await_true, make_internal_topics
 
 PATIENT = {"delivery.mode": "transactional", "producer.transaction.timeout.ms": 120_000}
@@ -92,6 +93,25 @@ def test_a_skipped_abort_marker_duplicates_nothing(cluster, new_job, settings):
     kafka_transactions(*advised_aborts(job.service))
     job.await_relayed(300)
     job.assert_exactly_once(300)
+
+
+@in_full_size
+@pytest.mark.parametrize("ledger", ["kept", "lost"])
+def test_nor_does_it_in_a_shared_sql_job(cluster, new_job, ledger):
+    job = make(new_job, {**PATIENT, **SHARED, "pipeline.sql": "pipeline.sql"})
+    (job.service.folder / "pipeline.sql").write_text("INSERT INTO output (key, value) SELECT key, value FROM batch;")
+    job.feed(300)
+    assert job.service.run(failpoint="deliver-last-acked:kill") == -9, job.service.log_tail()
+    if ledger == "lost":
+        lose_ledger(job.service)
+    with output_without_leader(cluster, job):
+        job.service.start(ready=False)
+        await_skipped(cluster, job)
+    job.service.await_log(HANGING, 120)
+    kafka_transactions(*advised_aborts(job.service))
+    job.await_relayed(300)
+    job.service.stop()
+    assert job.tally()["records"] == 300
 
 
 @in_full_size

@@ -4,8 +4,10 @@
  *       ├ our last committed record is stable: it is read
  *       │    └ only read_uncommitted finds it: LOST
  *       └ a transaction is open: its records are read
- *            ├ the first is another producer's: nothing can be told
- *            └ our last one tells how ours has ended: COMMITTED, ABORTED or UNSURE
+ *            ├ the first is another program's: nothing can be told
+ *            ├ the first is another member's, whom we succeed or who hides ours: AWAITED
+ *            │    └ it outlasts that member's fencing: ABORTED or UNDECIDED
+ *            └ our last one tells how ours has ended: COMMITTED, ABORTED, UNDECIDED or UNSURE
  *
  * The last record is enough, because the job notes each commit before it begins the next
  * transaction. */
@@ -17,22 +19,16 @@
 #include "job/core/keeper.h"
 #include "job/core/topics_outputs.h"
 #include "job/guards/lost.h"
+#include "job/guards/markers_group.h"
 #include "kafka/record_headers.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 enum {
     EXPIRY_MS = 15000, /* brokers look for expired transactions every 10 s */
-    WAIT_PAUSE_MS = 1000,
-};
-
-enum marker_state {
-    MARKER_FINE,
-    MARKER_LOST,      /* committed records are aborted */
-    MARKER_COMMITTED, /* a committed transaction hangs */
-    MARKER_ABORTED,   /* an aborted one hangs */
-    MARKER_UNSURE,    /* one is open that may be such a one */
+    WAIT_PAUSE_MS = 200,
 };
 
 struct marker_partition {
@@ -42,6 +38,7 @@ struct marker_partition {
     int64_t log[OFFSET_LOG_END + 1]; /* by enum offset_kind */
     int64_t last;                    /* offset of our last unstable record; −1 = none */
     struct provenance provenance;    /* of that record */
+    struct provenance other;         /* of the first unstable record, if another member wrote it */
     int64_t unstable;                /* how many records were read from the last stable offset on */
     enum marker_state state;
 };
@@ -49,6 +46,8 @@ struct marker_partition {
 struct markers {
     struct recovery *recovery;
     bool is_idempotent; /* by now: only what transactions have committed before is checked */
+    struct markers_group group;
+    const struct provenance *fenced; /* names another member's producer that the check has fenced */
     struct ledger_outputs rows;
     struct marker_partition *partitions;
     size_t count;
@@ -62,7 +61,10 @@ struct markers {
 static void markers_add(struct markers *markers, const struct ledger_output *row)
 {
     const struct topics *topics = markers->recovery->topics;
-    const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_OUTPUTS, row->topic);
+    const struct topic_info *unnamed = markers->group.unnamed;
+    bool is_unnamed = unnamed != NULL && strcmp(row->topic, unnamed->topic) == 0;
+    const struct topic_info *info =
+        is_unnamed ? unnamed : topic_sides_find(&topics->metadata, SIDE_OUTPUTS, row->topic);
     int64_t output = outputs_find(&topics->outputs, row->topic, row->partition);
 
     if (info == NULL || row->partition >= info->partitions) {
@@ -73,7 +75,7 @@ static void markers_add(struct markers *markers, const struct ledger_output *row
     }
     /* Dead-letter topics join the outputs in mid-batch. So the start checks them, but doesn't wait
      * for their leaders. */
-    if (output < 0 && (topics->markers_checked || info->leaderless_since_ms != 0)) {
+    if (output < 0 && !is_unnamed && (topics->markers_checked || info->leaderless_since_ms != 0)) {
         return;
     }
     if (markers->is_idempotent && row->committed_offset == 0) {
@@ -90,12 +92,14 @@ static void markers_add(struct markers *markers, const struct ledger_output *row
 static bool markers_choose(struct markers *markers, struct err *err)
 {
     const struct topics *topics = markers->recovery->topics;
+    const struct topic_info *unnamed = markers->group.unnamed;
+    size_t more = topics->outputs.count + (unnamed != NULL ? (size_t)unnamed->partitions : 0);
     size_t room;
 
     if (!ledger_outputs_load(topics->runtime->ledger, &markers->rows, err)) {
         return false;
     }
-    room = markers->rows.count + topics->outputs.count;
+    room = markers->rows.count + more;
     markers->partitions = mem_array(room, sizeof(*markers->partitions));
     markers->spans = mem_array(room, sizeof(*markers->spans));
     markers->span_partitions = mem_array(room, sizeof(*markers->span_partitions));
@@ -103,10 +107,16 @@ static bool markers_choose(struct markers *markers, struct err *err)
         markers_add(markers, &markers->rows.items[i]);
     }
     /* A member sends its first batch before the ledger knows the outputs. */
-    for (size_t i = 0; i < topics->outputs.count; i++) {
-        const struct output *output = &topics->outputs.items[i];
-        const struct ledger_output row = {.topic = output->topic, .partition = output->partition};
+    for (size_t i = 0; i < more; i++) {
+        struct ledger_output row = {0};
 
+        if (i < topics->outputs.count) {
+            row.topic = topics->outputs.items[i].topic;
+            row.partition = topics->outputs.items[i].partition;
+        } else if (unnamed != NULL) {
+            row.topic = unnamed->topic;
+            row.partition = (int32_t)(i - topics->outputs.count);
+        }
         if (ledger_outputs_find(&markers->rows, row.topic, row.partition) < 0) {
             markers_add(markers, &row);
         }
@@ -117,6 +127,7 @@ static bool markers_choose(struct markers *markers, struct err *err)
 static void markers_deinit(struct markers *markers)
 {
     ledger_outputs_deinit(&markers->rows);
+    free(markers->group.marks);
     free(markers->partitions);
     free(markers->spans);
     free(markers->span_partitions);
@@ -227,6 +238,11 @@ static bool partition_is_open(const struct markers *markers, size_t index)
            partition->state != MARKER_LOST;
 }
 
+static bool partition_waits_for_other(const struct marker_partition *partition)
+{
+    return partition->other.ledger[0] != '\0';
+}
+
 static bool on_unstable(void *arg, size_t span, const rd_kafka_message_t *message, struct err *err)
 {
     const struct markers *markers = arg;
@@ -242,7 +258,10 @@ static bool on_unstable(void *arg, size_t span, const rd_kafka_message_t *messag
     if (found != FOUND_STRANGER && found != FOUND_OTHER_LEDGER) {
         partition->last = message->offset;
         partition->provenance = provenance;
-    } else if (partition->last < 0) {
+    } else if (found == FOUND_OTHER_LEDGER && partition->unstable == 1 &&
+               markers->recovery->topics->keeper->shares_inputs) {
+        partition->other = provenance;
+    } else if (partition->last < 0 && !partition_waits_for_other(partition)) {
         markers->spans[span].until = message->offset + 1;
     }
     return true;
@@ -273,22 +292,23 @@ static enum marker_state state_by_batch(const struct recovery *recovery,
     return active->complete || record->offset < until ? MARKER_COMMITTED : MARKER_ABORTED;
 }
 
-/* If the group has passed a member's record, that member may have committed it just before a kill,
- * or the next owner has sent it again. What SQL sends names no input offset. */
-static bool judge_by_group(struct runtime *runtime, struct marker_partition *partition,
-                           struct err *err)
+/* Our own transaction may hang behind the other member's. That shows only when the other has
+ * ended. */
+static enum marker_state state_of_other(const struct markers *markers,
+                                        const struct marker_partition *partition)
 {
-    const struct provenance *record = &partition->provenance;
-    struct group_offset item = {
-        .topic = record->topic, .partition = record->partition, .offset = -1};
+    const struct provenance *other = &partition->other;
 
-    if (record->topic[0] != '\0' &&
-        !runtime_read_marks(runtime, OFFSETS_AS_THEY_ARE, &item, 1, err)) {
-        return false;
+    if (partition->last < partition->row.committed_offset &&
+        !markers_group_succeeds(&markers->group, other)) {
+        return MARKER_FINE;
     }
-    partition->state =
-        item.offset >= 0 && item.offset <= record->offset ? MARKER_ABORTED : MARKER_UNSURE;
-    return true;
+    if (strcmp(other->ledger, markers->fenced->ledger) != 0 ||
+        strcmp(other->incarnation, markers->fenced->incarnation) != 0) {
+        return MARKER_AWAITED;
+    }
+    return markers_group_judge(&markers->group, other) == MARKER_ABORTED ? MARKER_ABORTED
+                                                                         : MARKER_UNDECIDED;
 }
 
 static bool has_committed_unstable(const struct marker_partition *partition)
@@ -296,32 +316,36 @@ static bool has_committed_unstable(const struct marker_partition *partition)
     return partition->log[OFFSET_LAST_STABLE] < partition->row.committed_offset;
 }
 
-static bool judge_open(struct recovery *recovery, struct marker_partition *partition,
-                       struct err *err)
+static bool judge_open(struct markers *markers, struct marker_partition *partition, struct err *err)
 {
-    const struct topics *topics = recovery->topics;
+    const struct topics *topics = markers->recovery->topics;
     int64_t end = partition->log[OFFSET_LOG_END];
     int64_t last = partition->last >= 0 ? partition->last : end - 1;
 
-    if (last < partition->row.committed_offset) {
+    if (topics->keeper->shares_inputs && !markers_group_read(&markers->group, err)) {
+        return false;
+    }
+    if (partition_waits_for_other(partition)) {
+        partition->state = state_of_other(markers, partition);
+    } else if (last < partition->row.committed_offset) {
         partition->state = MARKER_COMMITTED;
     } else if (partition->last < 0) {
         bool is_foreign = partition->unstable > 0 &&
                           topics_definition_in_force(topics)->provenance == PROVENANCE_HEADERS;
 
         partition->state = is_foreign ? MARKER_FINE : MARKER_UNSURE;
+    } else if (topics->keeper->shares_inputs) {
+        partition->state = markers_group_judge(&markers->group, &partition->provenance);
     } else if (has_committed_unstable(partition) &&
                partition->unstable < end - partition->log[OFFSET_LAST_STABLE]) {
         /* A marker follows the committed records, and hasn't ended them. They may be of a former
          * transactional.id, and then an abort would only destroy them. */
         partition->state = MARKER_UNSURE;
-    } else if (topics->keeper->shares_inputs) {
-        return judge_by_group(recovery->runtime, partition, err);
     } else {
-        partition->state = state_by_batch(recovery, &partition->provenance);
-        if (partition->state == MARKER_COMMITTED) {
-            partition->row.committed_offset = last + 1; /* a kill came before the note */
-        }
+        partition->state = state_by_batch(markers->recovery, &partition->provenance);
+    }
+    if (partition->state == MARKER_COMMITTED && last >= partition->row.committed_offset) {
+        partition->row.committed_offset = last + 1; /* a kill came before the note */
     }
     return true;
 }
@@ -345,8 +369,7 @@ static bool markers_look(struct markers *markers, struct err *err)
     }
     ok = ok && markers_read(markers, CLIENT_OUTPUT, on_unstable, err);
     for (size_t i = 0; ok && i < markers->count; i++) {
-        ok = !partition_is_open(markers, i) ||
-             judge_open(markers->recovery, &markers->partitions[i], err);
+        ok = !partition_is_open(markers, i) || judge_open(markers, &markers->partitions[i], err);
     }
     /* A topic was deleted or forbidden just now, say. The delivery knows what to do about that. */
     if (!ok && err->kind == ERR_DECISION) {
@@ -400,15 +423,29 @@ static bool refuse_hanging(const struct config *config, const struct marker_part
 {
     const struct ledger_output *row = &partition->row;
     int64_t offset = partition->log[OFFSET_LAST_STABLE];
+    bool is_other = partition_waits_for_other(partition);
+    const char *why = "the next commit would duplicate its records. ";
 
+    if (partition->state == MARKER_UNDECIDED) {
+        why = "its records may be committed. Before you abort it, save them with a "
+              "read_uncommitted consumer. When the job has caught up after the abort, produce "
+              "those that read_committed consumers still lack. ";
+    } else if (is_other) {
+        why = "read_committed consumers wait there. The job will send its records again. ";
+    } else if (has_committed_unstable(partition)) {
+        why = "the next commit would duplicate its records. Committed records hang with it: the "
+              "job will report them as lost. ";
+    }
     return err_set(
         err, ERR_DECISION, 0,
-        "output '%s'[%" PRId32 "] has a hanging transaction of this job at offset %" PRId64
-        ", and the next commit would duplicate its records. %sA job that has stopped can start "
-        "after the abort. To abort it: %s",
+        "output '%s'[%" PRId32 "] has a hanging transaction of this job at offset "
+        "%" PRId64 ", from ledger %s, and %s%sA job that has stopped can start after "
+        "the abort. To abort it: %s",
         row->topic, row->partition, offset,
-        has_committed_unstable(partition)
-            ? "Committed records hang with it: the job will report them as lost. "
+        is_other ? partition->other.ledger : partition->provenance.ledger, why,
+        is_other && partition->state == MARKER_UNDECIDED
+            ? "If that ledger still exists, first run its process alone: its next "
+              "commit there may end the transaction. "
             : "",
         config_tools_abort(config, SIDE_OUTPUTS, row->topic, row->partition, offset).text);
 }
@@ -423,9 +460,11 @@ static struct marker_partition *markers_tell(const struct markers *markers)
         const struct ledger_output *row = &partition->row;
         struct err why;
 
-        if (partition->state == MARKER_ABORTED) {
+        if (partition->state == MARKER_ABORTED || partition->state == MARKER_UNDECIDED) {
             refuse_hanging(markers->recovery->runtime->config, partition, &why);
             log_warning("%s", why.text);
+            hanging = partition;
+        } else if (partition->state == MARKER_AWAITED && hanging == NULL) {
             hanging = partition;
         } else if (partition->state == MARKER_COMMITTED) {
             log_warning("output '%s'[%" PRId32 "] lacks the marker of a committed transaction. "
@@ -443,28 +482,59 @@ static struct marker_partition *markers_tell(const struct markers *markers)
     return hanging;
 }
 
-/* A transaction that only seems to hang ends by itself: that of an id which the job couldn't fence
- * (T9, the last id). */
+/* Waits until the partition's oldest open transaction has ended, for timeout_ms at most. */
 static bool await_end(struct runtime *runtime, const struct marker_partition *partition,
-                      struct err *err)
+                      int64_t timeout_ms, bool *has_ended_out, struct err *err)
 {
-    int64_t end_ms = clock_monotonic_ms() + runtime->config->transaction_timeout_ms + EXPIRY_MS;
+    int64_t end_ms = clock_monotonic_ms() + timeout_ms;
     struct patience patience = loop_patience(&runtime->loop, -1);
     struct listed_offset stable = {.topic = partition->row.topic,
                                    .partition = partition->row.partition,
                                    .offset = partition->log[OFFSET_LAST_STABLE]};
     struct wait wait;
 
-    log_notice("waiting for the abort: nothing is sent until then");
     wait_init(&wait, &patience);
     wait.told = true;
-    while (stable.offset <= partition->log[OFFSET_LAST_STABLE]) {
-        refuse_hanging(runtime->config, partition, err);
-        if (clock_monotonic_ms() >= end_ms || !wait_pause(&wait, WAIT_PAUSE_MS, err) ||
+    while (stable.offset <= partition->log[OFFSET_LAST_STABLE] && clock_monotonic_ms() < end_ms) {
+        err_set(err, ERR_TEMPORARY, 0, "output '%s' has an open transaction of ledger %s",
+                stable.topic, partition->other.ledger);
+        if (partition->state != MARKER_AWAITED) {
+            refuse_hanging(runtime->config, partition, err);
+        }
+        if (!wait_pause(&wait, WAIT_PAUSE_MS, err) ||
             !runtime_list_offsets(runtime, SIDE_OUTPUTS, OFFSET_LAST_STABLE, &stable, 1, err)) {
             return false;
         }
     }
+    *has_ended_out = stable.offset > partition->log[OFFSET_LAST_STABLE];
+    return true;
+}
+
+/* A transaction that only seems to hang ends by itself: that of an id which the job couldn't fence
+ * (T9, the last id). Another member may be dead, and its partitions may wait for this process. So
+ * that member is fenced after session.timeout.ms. If it lives, it only repeats a batch. */
+static bool markers_await(const struct markers *markers, const struct marker_partition *partition,
+                          struct provenance *fenced, struct err *err)
+{
+    struct runtime *runtime = markers->recovery->runtime;
+    bool hangs = partition->state != MARKER_AWAITED;
+    int64_t timeout_ms = runtime->config->session_timeout_ms;
+    bool has_ended;
+
+    if (hangs) {
+        log_notice("waiting for the abort: nothing is sent until then");
+        timeout_ms = runtime->config->transaction_timeout_ms + EXPIRY_MS;
+    }
+    if (!await_end(runtime, partition, timeout_ms, &has_ended, err)) {
+        return false;
+    }
+    if (has_ended || hangs) {
+        return has_ended || refuse_hanging(runtime->config, partition, err);
+    }
+    if (!markers_group_fence(&markers->group, &partition->other, err)) {
+        return err_action(err->kind) == ERR_REPLACE; /* the next check tries again */
+    }
+    *fenced = partition->other;
     return true;
 }
 
@@ -477,23 +547,27 @@ void markers_doubt(struct recovery *recovery)
     }
 }
 
-bool markers_check(struct recovery *recovery, struct err *err)
+bool markers_run(const struct markers_group *group, struct err *err)
 {
+    struct recovery *recovery = group->recovery;
     const struct topics *topics = recovery->topics;
+    struct provenance fenced = {0};
     bool has_waited = true;
     bool ok = true;
 
     /* An abort ends all that hangs, committed records too. So the check is repeated after it. */
     while (ok && has_waited) {
         struct markers markers = {.recovery = recovery,
-                                  .is_idempotent = recovery->delivery->transaction == NULL};
+                                  .is_idempotent = recovery->delivery->transaction == NULL,
+                                  .group = *group,
+                                  .fenced = &fenced};
         const struct marker_partition *hanging;
 
         ok = markers_choose(&markers, err) && markers_look(&markers, err) &&
              markers_store(&markers, err) && markers_check_losses(&markers, err);
         hanging = ok ? markers_tell(&markers) : NULL;
         has_waited = hanging != NULL;
-        ok = ok && (!has_waited || await_end(recovery->runtime, hanging, err));
+        ok = ok && (!has_waited || markers_await(&markers, hanging, &fenced, err));
         markers_deinit(&markers);
     }
     if (!ok) {
@@ -507,4 +581,9 @@ bool markers_check(struct recovery *recovery, struct err *err)
     }
     recovery->topics->markers_checked = true;
     return true;
+}
+
+bool markers_check(struct recovery *recovery, struct err *err)
+{
+    return markers_run(&(struct markers_group){.recovery = recovery}, err);
 }

@@ -10,7 +10,9 @@
  *     abort     abort    right         goes on
  *
  * Both wrong results need an abort, and a new producer follows each abort (T3, the abort). So an
- * output is checked before a process first writes there, and again after an abort.
+ * output is checked before a process first writes there, and again after an abort. A member of a
+ * shared job also checks the transactions of the member that it takes over from, who may never come
+ * back.
  *
  * Main thread. */
 #ifndef MARKERS_H
@@ -25,8 +27,15 @@ void markers_doubt(struct recovery *recovery);
  * be fenced, and the batch under way must know what of it is committed. An idempotent job only
  * looks for losses of its time as a transactional one.
  *
- * ERR_DECISION: committed records are aborted, and the ledger has that loss; or an aborted
- * transaction still hangs after transaction.timeout.ms. The error is about no single topic. */
+ * ERR_DECISION: committed records are aborted, and the ledger has that loss; or a transaction
+ * still hangs after transaction.timeout.ms, and is aborted or, in a shared job, may be. The error
+ * is about no single topic. */
 MUST_CHECK bool markers_check(struct recovery *recovery, struct err *err);
+
+/* The same for a member, before it claims partitions (G4, the claim). `taken`: their marks, whose
+ * owners must be fenced. If another ledger wrote one, all outputs are checked again. `default_topic`:
+ * SQL's, which is checked before a row has named it; NULL = none. */
+MUST_CHECK bool markers_check_takeover(struct recovery *recovery, const struct group_offset *taken,
+                                       size_t count, const char *default_topic, struct err *err);
 
 #endif

@@ -8,12 +8,14 @@ import time
 
 import pytest
 
-from full import in_full_size
+from full import FULL, in_full_size
 from markers import COMMITTED, HANGING, LOST, UNSURE, advised_aborts, kafka_transactions, start_until_commit
 from members import SHARED
 from recover import finish, follow, recover, refuse_to_run, refused, run_to_end
 from service import wait_until
+from shared_sql import POD, Crew, lose_ledger, set_offsets
 
+MAY_BE_COMMITTED = "its records may be committed"
 MODE = {"delivery.mode": "transactional", "producer.transaction.timeout.ms": 300_000}
 
 
@@ -48,8 +50,12 @@ def lose_commit(job, *arguments, partitions=(0,)):
 def leave_hanging(job):
     """The next start has another transactional.id, and has forgotten the last. So it ends nothing."""
     assert job.service.run(failpoint="deliver-last-acked:kill") == -9, job.service.log_tail()
-    other = job.service.settings["transactional.id"] = f"{job.output}-other"
-    with contextlib.closing(sqlite3.connect(job.service.ledger)) as ledger, ledger:
+    forget_id(job.service)
+
+
+def forget_id(service):
+    other = service.settings["transactional.id"] = f"{service.settings['job.name']}-other"
+    with contextlib.closing(sqlite3.connect(service.ledger)) as ledger, ledger:
         ledger.execute("UPDATE oncesink_setting SET value = ? WHERE name = 'transactional.id'", [other])
 
 
@@ -269,3 +275,107 @@ def test_deleted_records_and_the_open_transaction_of_another_producer_hold_nothi
     finally:
         stranger.stop()
         stranger.result()
+
+
+# ── shared SQL, whose records name no input offset ──
+
+def make_shared_sql(new_case, partitions=1):
+    job = new_case({"in": partitions}, sql="INSERT INTO output (value) SELECT value FROM batch;",
+                   **{**MODE, **POD, "session.timeout.ms": 2000, "heartbeat.interval.ms": 200})
+    job.output = f"{job.name}-out"
+    job.topics("create_topics", topics={job.output: {"partitions": 1}, f"{job.name}-error": {"partitions": 1}})
+    job.feed((None, "first"))
+    job.until_end()
+    return job
+
+
+def values(job):
+    return [value for _, value in job.read("out")]
+
+
+@pytest.mark.parametrize("ledger", ["kept", "lost"])
+def test_shared_sql_sends_nothing_until_an_aborted_transaction_that_hangs_is_ended(new_case, ledger):
+    job = make_shared_sql(new_case)
+    job.feed((None, "second"))
+    leave_hanging(job)
+    high = ends(job)["high"]
+    for _ in range(2):      # the first start leaves the marks as they are
+        if ledger == "lost":
+            lose_ledger(job.service)
+        job.service.close()
+        job.service.start("--until-end")
+        job.service.await_log(HANGING)
+        assert MAY_BE_COMMITTED not in job.service.log() and ends(job)["high"] == high, job.service.log_tail()
+    abort_as_advised(job, 1)
+    assert job.service.wait() == 0, job.service.log_tail()
+    wait_until(lambda: ends(job)["stable"] == ends(job)["high"])
+    assert values(job) == ["first", "second"]
+
+
+def commit_in_group(job):
+    """Gives the group the marks that the commit of the hanging transaction would have left. A record follows."""
+    source, = job.inputs
+    words = job.topics("group_offsets", group=job.name)[source]["0"]["metadata"].split("/")
+    words[3] = str(int(words[3]) + 1)
+    set_offsets(job.topics, job.service, {source: {"0": 2}}, metadata="/".join(words))
+    job.feed((None, "third"))
+
+
+def test_shared_sql_goes_on_if_the_marks_have_its_hanging_transaction(new_case):
+    job = make_shared_sql(new_case)
+    job.feed((None, "second"))
+    leave_hanging(job)
+    commit_in_group(job)
+    job.until_end()
+    assert COMMITTED in job.service.log() and not advised_aborts(job.service), job.service.log_tail()
+
+
+@in_full_size
+def test_a_new_pod_stops_at_a_committed_transaction_that_hangs_and_says_to_save_its_records(new_case):
+    job = make_shared_sql(new_case)
+    job.feed((None, "second"))
+    leave_hanging(job)
+    commit_in_group(job)
+    lose_ledger(job.service)
+    job.service.settings["producer.transaction.timeout.ms"] = 4000
+    job.until_end(77)
+    assert MAY_BE_COMMITTED in job.service.log(), job.service.log_tail()
+    abort_as_advised(job, 1)
+    lose_ledger(job.service)
+    job.until_end()
+    wait_until(lambda: ends(job)["stable"] == ends(job)["high"])
+    assert values(job) == ["first", "third"]
+
+
+@pytest.mark.parametrize("hangs", [False, True] if FULL else [False])
+def test_a_member_sends_nothing_while_the_transaction_of_another_hides_its_own(new_case, hangs):
+    """The other is frozen, and keeps its partition. If nothing hangs, no person is needed."""
+    job = make_shared_sql(new_case, partitions=2)
+    with Crew(job.service, 2) as crew:
+        ours, other = crew
+        other.settings.update({"session.timeout.ms": 300_000, "max.poll.interval.ms": 300_000})
+        ours.start(failpoint="deliver-last-acked:kill")
+        ours.await_log("2 input partitions are this process' now")
+        other.start(failpoint="deliver-last-acked:stop")
+        other.await_log("1 input partitions are this process' now")
+        marks, = job.topics("group_offsets", group=job.name).values()
+        uuid = other.one("SELECT uuid FROM oncesink_ledger")["uuid"]
+        theirs = int(marks["1"]["metadata"].startswith(uuid))
+        high = ends(job)["high"]
+        job.feed((None, "theirs"), partition=theirs)
+        wait_until(lambda: ends(job)["high"] == high + 1)
+        job.feed((None, "ours"), partition=1 - theirs)
+        assert ours.wait() == -9
+        if hangs:
+            forget_id(ours)
+        ours.start()
+        for offset in (high, high + 1) if hangs else ():
+            ours.await_log(f"--start-offset {offset}")
+            assert ends(job)["high"] == offset + 2 and ends(job)["stable"] == offset, crew.stories()
+            abort(job, 0)
+        wait_until(lambda: ends(job)["stable"] >= high + 2)
+        if hangs:
+            return      # the other wasn't fenced, and would commit what is aborted now
+        other.signal(signal.SIGCONT)
+        crew.await_true("all has arrived", lambda: ends(job)["stable"] == ends(job)["high"] and len(values(job)) >= 3)
+        assert sorted(values(job)) == ["first", "ours", "theirs"] and not advised_aborts(ours), crew.stories()
