@@ -109,9 +109,12 @@ def test_nor_does_it_in_a_shared_sql_job(cluster, new_job, ledger):
         await_skipped(cluster, job)
     job.service.await_log(HANGING, 120)
     kafka_transactions(*advised_aborts(job.service))
-    job.await_relayed(300)
+    job.service.await_log("batch 1 settled")
     job.service.stop()
-    assert job.tally()["records"] == 300
+    output, = job.outputs
+    wait_until(lambda: job.topics("ends", topics=[output])[output]["0"]["stable"] == job.output_ends()[output, 0])
+    found = job.topics("fetch", isolation="read_committed", to={output: {"0": job.output_ends()[output, 0]}})
+    assert len(found["records"]) == 300
 
 
 @in_full_size
