@@ -50,12 +50,12 @@ def holders(topics, service):
     return {each["metadata"].split("/")[0] for parts in found.values() for each in parts.values() if "held" in each["metadata"]}
 
 
-def set_offsets(topics, service, offsets):
+def set_offsets(topics, service, offsets, **how):
     """As a person does with Kafka's own tool, which needs a group without members. An offset of -1 is deleted."""
     deadline = time.monotonic() + WAIT_S_MAX
     while True:
         try:
-            return topics("alter_group", group=service.settings["job.name"], offsets=offsets)
+            return topics("alter_group", group=service.settings["job.name"], offsets=offsets, **how)
         except PeerError as refusal:
             assert "UnknownMemberId" in str(refusal) or "GroupSubscribedToTopic" in str(refusal), refusal
             assert time.monotonic() < deadline, refusal

@@ -2,6 +2,7 @@
  *
  *     the marks are read
  *       ─► the last owners are fenced (G2, ending the last owner's transaction)
+ *       ─► the outputs are checked (T10, the skipped marker)
  *       ─► the stable offsets are read (G3, reading after that)
  *       ─► the same offsets are committed with our mark (G4, the claim)
  *            ├─ written: the partitions are ours
@@ -20,9 +21,11 @@
 #include "job/core/topics_inputs.h"
 #include "kafka/start_group.h"
 #include "job/database/database.h"
+#include "job/guards/markers.h"
 #include "job/sharing/takeover_lone.h"
 #include "job/sharing/start_offsets.h"
 #include "job/sharing/shared_group.h"
+#include "job/stage/pipeline.h"
 #include "protocol/takeover.h"
 
 #include <assert.h>
@@ -129,13 +132,20 @@ static bool find_owners(struct takeover_run *run, struct err *err)
     return ok;
 }
 
+/* Brokers may skip the marker of what this ends (T10, the skipped marker). */
 static bool end_owners(struct takeover_run *run, struct err *err)
 {
+    struct recovery *recovery = run->recovery;
+    char *default_topic = recovery->pipeline != NULL && recovery->database == NULL
+                              ? pipeline_default_topic(recovery->runtime->config)
+                              : NULL;
     bool ok = true;
 
     for (size_t i = 0; ok && i < run->owner_count; i++) {
-        ok = takeover_lone_end_member(run->recovery, run->owners[i], err);
+        ok = takeover_lone_end_member(recovery, run->owners[i], err);
     }
+    ok = ok && markers_check_takeover(recovery, run->items, run->count, default_topic, err);
+    free(default_topic);
     return ok;
 }
 
