@@ -273,7 +273,8 @@ static void only_partitions_that_are_watched_count_as_still(void **state)
 {
     struct mock *mock = *state;
     struct source *source = new_source(mock);
-    struct source_start start = {.topic = topic, .partition = 0, .leader_epoch = -1};
+    struct source_start start = {
+        .topic = topic, .topic_id = "", .partition = 0, .leader_epoch = -1};
     int64_t begun_ms = clock_monotonic_ms();
     struct err err;
 

@@ -33,8 +33,8 @@ void markers_doubt(struct recovery *recovery);
 MUST_CHECK bool markers_check(struct recovery *recovery, struct err *err);
 
 /* The same for a member, before it claims partitions (G4, the claim). `taken`: their marks, whose
- * owners must be fenced. If another ledger wrote one, all outputs are checked again. `default_topic`:
- * SQL's, which is checked before a row has named it; NULL = none. */
+ * owners must be fenced. If another ledger wrote one, all outputs are checked again.
+ * `default_topic`: SQL's, which is checked before a row has named it; NULL = none. */
 MUST_CHECK bool markers_check_takeover(struct recovery *recovery, const struct group_offset *taken,
                                        size_t count, const char *default_topic, struct err *err);
 
