@@ -164,16 +164,19 @@ static bool try_until_done(rd_kafka_t *admin, const struct new_topic *topic, boo
 
 /* ---- replicas ---- */
 
-/* min.insync.replicas is set only where the brokers' default would be lower. */
+/* min.insync.replicas is set only where the brokers' default would be lower. With fewer replicas
+ * than its inputs, a topic must still take records while one broker is down. */
 static struct new_topic create_with(const struct new_topic *topic, struct replication wanted,
                                     int32_t default_in_sync)
 {
     const int32_t in_sync =
-        wanted.min_in_sync < wanted.replicas ? wanted.min_in_sync : wanted.replicas;
+        wanted.replicas < topic->inputs.replicas && wanted.min_in_sync >= wanted.replicas
+            ? wanted.replicas - 1
+            : wanted.min_in_sync;
     struct new_topic with = *topic;
 
     with.replicas = wanted.replicas;
-    if (in_sync > 1 && in_sync > default_in_sync) {
+    if (in_sync > 1 && in_sync <= wanted.replicas && in_sync > default_in_sync) {
         assert(with.setting_count < NEW_TOPIC_SETTINGS_MAX);
         with.settings[with.setting_count].name = "min.insync.replicas";
         snprintf(with.settings[with.setting_count++].value, sizeof(with.settings[0].value),

@@ -24,10 +24,11 @@
 
 struct look {
     struct earlier_run *run;
-    bool is_named; /* SQL has just named the topics */
-    bool is_new;   /* the ledger has had no batch */
-    bool is_alone; /* ALONE_NOTE */
-    bool is_anew;  /* restart-from-beginning has accepted the records that the outputs had */
+    bool is_named;   /* SQL has just named the topics */
+    bool is_new;     /* the ledger has had no batch */
+    bool is_alone;   /* ALONE_NOTE is true, */
+    bool was_member; /* … or false */
+    bool is_anew;    /* restart-from-beginning has accepted the records that the outputs had */
     bool has_warned;
     struct ledger_outputs rows;
     struct strlist topics;
@@ -40,34 +41,38 @@ struct look {
 
 /* ---- what the ledger knows ---- */
 
-static bool setting_is_true(struct ledger *ledger, const char *name, bool *is_out, struct err *err)
+static bool setting_is(struct ledger *ledger, const char *name, const char *wanted, bool *is_out,
+                       struct err *err)
 {
     char *value;
 
     if (!ledger_last_setting(ledger, name, &value, err)) {
         return false;
     }
-    *is_out = value != NULL && strcmp(value, "true") == 0;
+    *is_out = value != NULL && strcmp(value, wanted) == 0;
     free(value);
     return true;
 }
 
+/* "false" stays for ever. A ledger that had batches before its first note gets no "true". */
 bool earlier_run_note_start(const struct runtime *runtime, struct err *err)
 {
     bool was_shared;
+    bool was_member;
     bool was_alone;
-    bool is_alone;
 
-    if (!setting_is_true(runtime->ledger, "group.share", &was_shared, err) ||
-        !setting_is_true(runtime->ledger, ALONE_NOTE, &was_alone, err)) {
+    if (!setting_is(runtime->ledger, "group.share", "true", &was_shared, err) ||
+        !setting_is(runtime->ledger, ALONE_NOTE, "false", &was_member, err) ||
+        !setting_is(runtime->ledger, ALONE_NOTE, "true", &was_alone, err)) {
         return false;
     }
-    is_alone = !was_shared && (was_alone || runtime->identity->batch == 0);
-    return is_alone == was_alone ||
-           ledger_note_settings(
-               runtime->ledger,
-               &(struct ledger_setting){.name = ALONE_NOTE, .value = is_alone ? "true" : "false"},
-               1, clock_wall_ms(&runtime->clock), err);
+    if (was_member || (!was_shared && (was_alone || runtime->identity->batch > 0))) {
+        return true;
+    }
+    return ledger_note_settings(
+        runtime->ledger,
+        &(struct ledger_setting){.name = ALONE_NOTE, .value = was_shared ? "false" : "true"}, 1,
+        clock_wall_ms(&runtime->clock), err);
 }
 
 /* ---- which partitions ---- */
@@ -204,7 +209,7 @@ static bool look_list_partitions(struct look *look, struct err *err)
 /* False: another ledger's record in this span is no reason to stop. */
 static bool look_counts_other_ledger(struct look *look, size_t span)
 {
-    const bool is_alone = look->is_new || look->is_alone;
+    const bool is_alone = (look->is_new && !look->was_member) || look->is_alone;
 
     if (look->places[span] < 0 || look->is_named) {
         /* Today's SQL may never send to a topic that it hasn't named yet. */
@@ -371,7 +376,8 @@ bool earlier_run_check(struct earlier_run *run, struct err *err)
         return true;
     }
     if (ledger != NULL && (!ledger_has_begun_anew(ledger, &look.is_anew, err) ||
-                           !setting_is_true(ledger, ALONE_NOTE, &look.is_alone, err) ||
+                           !setting_is(ledger, ALONE_NOTE, "true", &look.is_alone, err) ||
+                           !setting_is(ledger, ALONE_NOTE, "false", &look.was_member, err) ||
                            !ledger_outputs_load(ledger, &look.rows, err))) {
         return false;
     }

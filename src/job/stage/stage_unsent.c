@@ -203,6 +203,9 @@ bool stage_plan_unsent(struct job *job, const char *list, struct err *err)
     definition_copy(&job->topics.definition, &it.retry->from.definition);
     it.retry->from.definition.on_bad_record = ON_BAD_RECORD_SET_ASIDE; /* S4, no dead letter */
     resending_list_ranges(&it);
+    if (ok && !config_topics_check_sending(job->runtime.config, err)) { /* K12, the mode */
+        ok = err_wrap(err, "a lost ledger has left dead letters that the job must send");
+    }
     ok = ok && resending_read(&it, err) && resending_check_losses(&it, err);
     if (ok) {
         resending_plan(&it);

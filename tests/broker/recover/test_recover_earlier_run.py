@@ -109,3 +109,15 @@ def test_check_refuses_a_stale_ledger_in_the_words_of_the_start(new_day):
     assert day.run() == 77 and "the ledger is stale" in day.warnings, day.told()
     checked = check(day)
     assert checked.code == 77 and day.warnings[day.warnings.index("the ledger is stale"):][:100] in checked.text, day.told()
+
+
+def test_a_former_member_without_a_batch_is_not_stopped_by_the_other_members_records(new_day):
+    day = new_day("shared-sql")
+    deliver(day, 10)
+    day.lose_ledger()
+    day.service.start().await_log("this process' now")
+    day.service.stop()
+    for setting in ("group.share", "group.leave.on.stop"):
+        del day.service.settings[setting]
+    deliver(day, 10)
+    day.assert_each_once()

@@ -42,10 +42,10 @@ def test_created_topics_have_the_replicas_of_their_input(cluster, peer, tmp_path
     at = peer.at(cluster.bootstrap)
     run(at, tmp_path, f"{name}-a", sql="INSERT INTO output (topic, value) SELECT 'NAME-out', value FROM batch;",
         **{"ledger.topic": f"{name}-a-ledger", "delivery.mode": "transactional", "input.topics": f"^{name}-a-in$"})
-    run(at, tmp_path, f"{name}-b", **{"output.replication.factor": 1})
+    run(at, tmp_path, f"{name}-b", **{"output.replication.factor": 2})
     assert replication(cluster.bootstrap, name) == {
         "a-in": (3, 2), "a-out": (3, 2), "a-error": (3, 2), "a-ledger": (3, 2),
-        "b-in": (3, 2), "b-out": (1, 1), "b-error": (1, 1)}
+        "b-in": (3, 2), "b-out": (2, 1), "b-error": (2, 1)}
 
 
 def test_a_smaller_cluster_gives_a_created_topic_what_it_can(cluster, kafka, topics, peer, tmp_path, name):
