@@ -282,6 +282,9 @@ static bool begin_ticks(struct job *job, struct err *err)
             return false;
         }
     }
+    if (!ledger_topic_define(job->ledger_topic, runtime->ledger, err)) {
+        return false;
+    }
     if (!job->planner.until_end) {
         return true;
     }

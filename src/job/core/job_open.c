@@ -162,7 +162,8 @@ bool job_open_ledger(struct job *job, struct err *err)
     job->database = database_new(job);
     job->recovery.database = job->database;
     job->recovery.pipeline = job->pipeline;
-    return reconfigure_note_settings(job, false, err) && failpoint("start-after-ledger", err);
+    return ledger_topic_keep_first(job->ledger_topic, runtime->ledger, err) &&
+           reconfigure_note_settings(job, false, err) && failpoint("start-after-ledger", err);
 }
 
 bool job_open_clients(struct job *job, struct err *err)

@@ -183,8 +183,7 @@ bool start_run(struct job *job, struct err *err)
      * inputs' reader connects meanwhile. */
     return reader_open(&job->reader, err) && job->topics.keeper->ready(&job->recovery, err) &&
            recovery_look(&job->recovery, err) && ownership_tell_unproved(&job->recovery, err) &&
-           reconfigure_note_settings(job, false, err) &&
-           ledger_topic_define(job->ledger_topic, job->runtime.ledger, err);
+           reconfigure_note_settings(job, false, err);
 }
 
 /* ---- while running ---- */

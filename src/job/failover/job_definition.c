@@ -29,6 +29,7 @@
 #include <string.h>
 
 #define STATE_DEFINITION "definition"
+#define STATE_FIRST      "first"
 #define SETTING_SQL_SUM  "CRC-32 of the SQL" /* reconfigure_note_settings stores it */
 
 enum { LINE_SIZE = 64 };
@@ -141,7 +142,7 @@ static char *definition_normal_sql(const char *sql)
 
 /* Replaces *value with what counts of it: not a file's path, a list's order, or a connection. */
 static bool definition_reduce(const struct config_row *row, const char *sql, char **value,
-                              struct err *err)
+                              bool *has_file, struct err *err)
 {
     struct config_format format;
     struct strlist topics = {0};
@@ -162,6 +163,7 @@ static bool definition_reduce(const struct config_row *row, const char *sql, cha
             return err_wrap(err, "%s", row->name);
         }
         schema_free(schema);
+        *has_file = true;
         reduced =
             mem_print("%016" PRIx64 "#%s", hash, format.message != NULL ? format.message : "");
     }
@@ -179,6 +181,7 @@ bool job_definition_read(const struct config *config, struct job_definition *def
     char *sql = pipeline_text(config, &source, err);
     struct strlist lines = {0};
     struct strlist by_settings = {0};
+    bool has_file = false;
     bool ok = sql != NULL;
 
     for (size_t i = 0; ok && i < CONFIG_ROW_COUNT; i++) {
@@ -189,7 +192,7 @@ bool job_definition_read(const struct config *config, struct job_definition *def
         if (value == NULL) {
             continue;
         }
-        ok = definition_reduce(row, sql, &value, err);
+        ok = definition_reduce(row, sql, &value, &has_file, err);
         definition_add_line(&lines, row, value);
         if (strcmp(row->name, "pipeline.sql") == 0) {
             provenance_job(sql, sum);
@@ -200,7 +203,8 @@ bool job_definition_read(const struct config *config, struct job_definition *def
     }
     free(sql);
     *definition = (struct job_definition){.text = definition_join(&lines),
-                                          .by_settings = definition_join(&by_settings)};
+                                          .by_settings = definition_join(&by_settings),
+                                          .has_schema_file = has_file};
     definition->digest = ok ? definition_hash(definition->text) : 0;
     return ok;
 }
@@ -269,9 +273,9 @@ bool job_definition_find_digest(struct ledger *ledger, uint64_t *digest_out, str
 static bool definition_load_settings(struct ledger *ledger, char **text_out, struct err *err)
 {
     struct strlist lines = {0};
-    bool ok = true;
+    bool ok = ledger_state_find(ledger, STATE_DEFINITION, STATE_FIRST, text_out, err);
 
-    for (size_t i = 0; ok && i < CONFIG_ROW_COUNT; i++) {
+    for (size_t i = 0; ok && *text_out == NULL && i < CONFIG_ROW_COUNT; i++) {
         const struct config_row *row = &CONFIG_ROWS[i];
         char *value = NULL;
 
@@ -405,6 +409,17 @@ static bool definition_put(struct ledger *ledger, const char *text, struct err *
             ledger_state_put(ledger, STATE_DEFINITION, revision.text, "", wall_ms, err));
 }
 
+bool job_definition_keep_first(const struct job_definition *definition, struct ledger *ledger,
+                               struct err *err)
+{
+    return definition->first == NULL ||
+           (ledger_begin(ledger, err) &&
+            ledger_finish(ledger,
+                          ledger_state_put(ledger, STATE_DEFINITION, STATE_FIRST, definition->first,
+                                           CLOCK_SYSTEM.wall_ms(NULL), err),
+                          err));
+}
+
 bool job_definition_store(const struct job_definition *definition, struct ledger *ledger,
                           struct err *err)
 {
@@ -417,7 +432,7 @@ bool job_definition_store(const struct job_definition *definition, struct ledger
         return false;
     }
     snprintf(current, sizeof(current), "%016" PRIx64 " %" PRId64, definition->digest,
-             is_unchanged ? 0 : definition->since);
+             is_unchanged && !definition->has_schema_file ? 0 : definition->since);
     if (!ledger_begin(ledger, err)) {
         return false;
     }

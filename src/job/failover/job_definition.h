@@ -22,8 +22,9 @@ struct job_definition {
     int64_t since;   /* the topic had so many commits when this process first looked */
 
     /* A ledger that has stored no definition knows only the last start's settings. */
-    char *by_settings; /* our definition in that form */
-    char *first;       /* that ledger's, once it is judged; else NULL */
+    char *by_settings;    /* our definition in that form */
+    char *first;          /* that ledger's, once it is judged; else NULL */
+    bool has_schema_file; /* so the settings don't show each change */
 };
 
 /* Reads the files. ERR_SETTINGS: one can't be read. job_definition_deinit follows in any case. */
@@ -39,6 +40,10 @@ MUST_CHECK bool job_definition_check_files(const struct job_definition *definiti
  * `has_waited`: the topic had another definition at `since`. ERR_SETTINGS: it may not. */
 MUST_CHECK bool job_definition_judge(struct job_definition *definition, const struct config *config,
                                      const char *path, bool has_waited, struct err *err);
+
+/* Before a start stores its settings: keeps `first`, in case that start fails. */
+MUST_CHECK bool job_definition_keep_first(const struct job_definition *definition,
+                                          struct ledger *ledger, struct err *err);
 
 /* Replaces the ledger's current definition with this one, in a transaction of its own. */
 MUST_CHECK bool job_definition_store(const struct job_definition *definition, struct ledger *ledger,

@@ -265,6 +265,11 @@ bool ledger_topic_follow(struct ledger_topic *it, struct ledger *ledger, struct 
            ledger_pages_follow(ledger, &it->replica, err);
 }
 
+bool ledger_topic_keep_first(const struct ledger_topic *it, struct ledger *ledger, struct err *err)
+{
+    return it == NULL || job_definition_keep_first(&it->definition, ledger, err);
+}
+
 bool ledger_topic_define(struct ledger_topic *it, struct ledger *ledger, struct err *err)
 {
     bool is_synced;

@@ -54,6 +54,11 @@ const struct ledger *ledger_topic_lock(const struct ledger_topic *it);
 MUST_CHECK bool ledger_topic_follow(struct ledger_topic *it, struct ledger *ledger,
                                     struct err *err);
 
+/* Before the start stores its settings. In a ledger without a digest, the former ones are the job's
+ * definition. Accepts NULL. */
+MUST_CHECK bool ledger_topic_keep_first(const struct ledger_topic *it, struct ledger *ledger,
+                                        struct err *err);
+
 /* The start has succeeded, and no SQL has run over a batch: this process's definition becomes the
  * job's. So a start that fails replaces no standby. Accepts NULL. */
 MUST_CHECK bool ledger_topic_define(struct ledger_topic *it, struct ledger *ledger,

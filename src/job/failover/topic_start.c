@@ -292,7 +292,8 @@ bool ledger_topic_name_first(const struct config *config, struct err *err)
               start_look(it, &look, err) && admit_check_first(it, &look, err);
 
     if (ok && look.tail.head.timeline.id[0] == '\0') {
-        ok = writer_fence(it, err) && writer_claim(it, LEDGER_KEY_FIRST, look.local.uuid, err);
+        ok = standby_await_alone(it, err) && writer_fence(it, err) &&
+             writer_claim(it, LEDGER_KEY_FIRST, look.local.uuid, err);
         if (ok) {
             log_notice("the job begins with this ledger; other machines wait until it starts here");
         }

@@ -9,6 +9,7 @@
 
 #include "base/log.h"
 #include "base/mem.h"
+#include "config/config_topics.h"
 #include "job/core/topics_inputs.h"
 #include "job/stage/batch_load.h"
 #include "ledger/ledger_refused.h"

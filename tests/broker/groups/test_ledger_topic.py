@@ -316,6 +316,22 @@ def test_a_start_that_fails_replaces_nothing(machines):
     machines.deliver(machine)
 
 
+def test_nor_does_one_that_fails_at_the_database(topics, postgres, tmp_path, name):
+    machines = Machines(topics, tmp_path, name, postgres.create(name))
+    machine = machines.deliver(machines.new())
+    failing = machines.with_sql(machines.sql.read_text().replace("db.sold (n,", "db.sold (typo,"))
+    assert failing.run("--until-end") in (77, 78) and "typo" in failing.log(), failing.log()
+    machines.deliver(machine)
+
+
+def test_a_start_that_fails_does_not_erase_the_definition_of_a_ledger_without_a_digest(machines):
+    machine = machines.deliver(machines.new(**{"ledger.topic": None}))
+    machine.settings.update({"ledger.topic": machines.pages, "pipeline.sql": machines.with_sql(marking("new")).settings["pipeline.sql"]})
+    assert machine.run("--until-end", failpoint="start-after-ask:kill") == -9
+    machines.deliver(machine)
+    refused(machines.new(), 78, REPLACED)
+
+
 def test_a_standby_whose_sql_file_changes_ends_with_75(machines):
     first, standby = machines.new().start(), machines.with_sql(SENDS)
     machines.await_delivered(first)
