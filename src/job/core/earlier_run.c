@@ -55,23 +55,21 @@ static bool setting_is(struct ledger *ledger, const char *name, const char *want
 }
 
 /* "false" stays for ever. A ledger that had batches before its first note gets no "true". */
-bool earlier_run_note_start(const struct runtime *runtime, struct err *err)
+bool earlier_run_note_start(const struct runtime *runtime, bool is_member, struct err *err)
 {
-    bool was_shared;
     bool was_member;
     bool was_alone;
 
-    if (!setting_is(runtime->ledger, "group.share", "true", &was_shared, err) ||
-        !setting_is(runtime->ledger, ALONE_NOTE, "false", &was_member, err) ||
+    if (!setting_is(runtime->ledger, ALONE_NOTE, "false", &was_member, err) ||
         !setting_is(runtime->ledger, ALONE_NOTE, "true", &was_alone, err)) {
         return false;
     }
-    if (was_member || (!was_shared && (was_alone || runtime->identity->batch > 0))) {
+    if (was_member || (!is_member && (was_alone || runtime->identity->batch > 0))) {
         return true;
     }
     return ledger_note_settings(
         runtime->ledger,
-        &(struct ledger_setting){.name = ALONE_NOTE, .value = was_shared ? "false" : "true"}, 1,
+        &(struct ledger_setting){.name = ALONE_NOTE, .value = is_member ? "false" : "true"}, 1,
         clock_wall_ms(&runtime->clock), err);
 }
 

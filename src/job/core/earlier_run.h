@@ -26,9 +26,10 @@ struct earlier_run {
  * ledger, or another one. */
 MUST_CHECK bool earlier_run_check(struct earlier_run *run, struct err *err);
 
-/* At each start of a SQL job that runs alone. Notes whether the ledger has run alone since it was
- * new. Only then can no other ledger's record be that of a former member, or of a time before
- * `rebuild`. */
-MUST_CHECK bool earlier_run_note_start(const struct runtime *runtime, struct err *err);
+/* At each start of a SQL job; `is_member`: it is or was shared. Notes whether the ledger has run
+ * alone since it was new. Only then can no other ledger's record be that of a former member, or of
+ * a time before `rebuild`. */
+MUST_CHECK bool earlier_run_note_start(const struct runtime *runtime, bool is_member,
+                                       struct err *err);
 
 #endif

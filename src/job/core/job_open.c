@@ -6,6 +6,7 @@
 #include "base/clock.h"
 #include "base/failpoint.h"
 #include "base/wait.h"
+#include "job/core/earlier_run.h"
 #include "job/core/delivery_producer.h"
 #include "job/core/keeper.h"
 #include "job/core/late_writes.h"
@@ -157,6 +158,10 @@ bool job_open_ledger(struct job *job, struct err *err)
         active_batch_find(&job->active);
     }
     if (!stage_open(job, err)) {
+        return false;
+    }
+    if (runtime->config->group_share && job->pipeline != NULL &&
+        !earlier_run_note_start(runtime, true, err)) {
         return false;
     }
     job->database = database_new(job);

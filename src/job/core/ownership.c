@@ -256,7 +256,7 @@ static bool check_earlier_run(struct recovery *recovery, struct err *err)
                               .pipeline = recovery->pipeline,
                               .skips_tail = !is_sql || recovery->topics->keeper->reads_outputs};
 
-    if (is_sql && !earlier_run_note_start(runtime, err)) {
+    if (is_sql && !earlier_run_note_start(runtime, recovery->was_member, err)) {
         return false;
     }
     if (!recovery->lacks_marks || recovery->active->phase != PHASE_IDLE ||
