@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/strlist.h"
+#include "job/core/keeper.h"
 #include "job/core/topics_inputs.h"
 
 #include <stdio.h>
@@ -50,8 +51,10 @@ static struct starting *new_job(void)
     job->runtime.admin[SIDE_INPUTS] = mock_client(job->mock, CLIENT_ADMIN);
     job->runtime.admin[SIDE_OUTPUTS] = job->runtime.admin[SIDE_INPUTS];
     clock_init(&job->runtime.clock, &CLOCK_SYSTEM, 0);
-    job->topics =
-        (struct topics){.runtime = &job->runtime, .config = config, .active = &job->active};
+    job->topics = (struct topics){.runtime = &job->runtime,
+                                  .config = config,
+                                  .active = &job->active,
+                                  .keeper = &KEEPER_LEDGER};
     assert_true(topics_open(&job->topics, &err));
     assert_true(topic_sides_refresh(&job->topics.metadata, &patience, &err));
     job->topics.definition.inputs = job->inputs;

@@ -160,10 +160,6 @@ bool job_open_ledger(struct job *job, struct err *err)
     if (!stage_open(job, err)) {
         return false;
     }
-    if (runtime->config->group_share && job->pipeline != NULL &&
-        !earlier_run_note_start(runtime, true, err)) {
-        return false;
-    }
     job->database = database_new(job);
     job->recovery.database = job->database;
     job->recovery.pipeline = job->pipeline;
@@ -188,7 +184,9 @@ bool job_open_clients(struct job *job, struct err *err)
     }
     job->mark.writer = group_offsets_new(admin, runtime->config->group_id, runtime->identity->uuid,
                                          runtime->incarnation, runtime->identity->batch);
-    return !job->topics.keeper->shares_inputs || members_open(job, err);
+    return !job->topics.keeper->shares_inputs ||
+           ((job->pipeline == NULL || earlier_run_note_start(runtime, true, err)) &&
+            members_open(job, err));
 }
 
 /* Every message goes back to its consumer before that ends. */

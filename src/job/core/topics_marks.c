@@ -4,6 +4,7 @@
 #include "base/clamp.h"
 #include "base/mem.h"
 #include "base/search.h"
+#include "job/core/keeper.h"
 #include "job/core/topics_inputs.h"
 
 #include <string.h>
@@ -57,7 +58,7 @@ bool topics_marks_load(struct topics *topics, struct err *err)
 {
     struct ledger_outputs rows;
 
-    if (topics->config->group_share) {
+    if (topics->keeper->shares_inputs) {
         return true;
     }
     if (!ledger_outputs_load(topics->runtime->ledger, &rows, err)) {
@@ -81,7 +82,7 @@ void topics_marks_take(struct topics *topics, const struct mark_topics *mark)
 
 bool topics_marks_check_outputs(const struct topics *topics, struct err *err)
 {
-    for (size_t i = 0; topics->config->group_share && i < topics->definition.output_count; i++) {
+    for (size_t i = 0; topics->keeper->shares_inputs && i < topics->definition.output_count; i++) {
         const char *topic = topics->definition.outputs[i].topic;
         const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_OUTPUTS, topic);
         const uint64_t name = mark_output(topic, "");
@@ -150,7 +151,7 @@ static void mark_name_outputs(const struct topics *topics, size_t place, struct 
 void topics_marks_sign(struct topics *topics, struct group_offset *items, size_t count)
 {
     /* A member's ledger may have an id whose loss a person has accepted elsewhere. */
-    if (!topics->config->group_share) {
+    if (!topics->keeper->shares_inputs) {
         topics_marks_learn(topics);
     }
     for (size_t i = 0; i < count; i++) {

@@ -155,10 +155,12 @@ static bool unmarked_refuse(const struct unmarked *unmarked, const struct ledger
             "group '%s' has no offset for '%s'[%" PRId32
             "], and the outputs can't tell whether the job has read it. Kafka forgets the offsets "
             "of a group that has had no member for offsets.retention.minutes. Stop all processes "
-            "of the job. If it has run before, set the offsets to where it was "
+            "of the job. If the topic was deleted and created again: %s. Otherwise, if the job has "
+            "run before, set the offsets to where it was "
             "(kafka-consumer-groups --reset-offsets): else records come twice. Then, or if this is "
             "its first start: %s",
             config->group_id, input->topic, input->partition,
+            advice_command("forget --input %s", input->topic).text,
             advice_command("reconcile --yes").text);
     }
     return err_set(

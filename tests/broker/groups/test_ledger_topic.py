@@ -729,8 +729,8 @@ def test_the_tool_takes_no_job_over_between_two_owners(machines):
 def test_status_on_a_third_machine_says_whether_the_job_runs(machines):
     owner, third = machines.new().start(), machines.new()
     machines.await_delivered(owner)
-    for answer in recover("status", third.file), ask(third, "--status"):
-        assert "on another machine" in answer.text and "none is running" not in answer.text, answer
+    for told in recover("status", third.file), ask(third, "--status"):
+        assert "on another machine" in told.text and "none is running" not in told.text, told
     assert recover("status", third.file, "--json").json()["running"] is True
     owner.stop()
     await_true("the group is empty", lambda: "none is running" in recover("status", third.file).text)
