@@ -39,7 +39,7 @@ options_of() { "$@" --help | grep -oE '^ +(-., )? *--[a-z-]+=?' | grep -oE -- '-
     [ "$(offered oncesink-recover resolve x.conf -a d)" = delivered ]
     [ "$(offered oncesink-recover resolve x.conf --assume = | xargs)" = 'delivered missing' ]
     [ "$(offered oncesink-recover resolve x.conf --assume = m)" = missing ]
-    [ "$(offered oncesinkd --set = job.)" = job.name= ]
+    [ "$(offered oncesinkd --set = job.n)" = job.name= ]
     [ "$(offered oncesink-simulate run -X job.)" = job.name= ]
 }
 

@@ -186,11 +186,6 @@ static bool find_shared_inputs(struct survey *survey, size_t *count_out, struct 
     return true;
 }
 
-static bool is_moved(const void *, const struct survey_partition *partition)
-{
-    return partition->to >= 0;
-}
-
 /* Members go on with other topics while they wait at a loss, and one with a ledger can accept it
  * there. So *moves_out is false if there is a ledger, and the group doesn't come to rest. */
 static bool ask_shared_at_rest(struct survey *survey, bool *moves_out, struct err *err)
@@ -223,7 +218,7 @@ static bool accept_shared_inputs(struct survey *survey, struct move *move, struc
         (!ask_shared_at_rest(survey, &moves, err) || !find_shared_inputs(survey, &count, err))) {
         return false;
     }
-    survey_keep(survey, SIDE_INPUTS, is_moved, NULL);
+    survey_keep(survey, SIDE_INPUTS, survey_has_to, NULL);
     for (size_t i = 0; i < inputs->count; i++) {
         tell_input(survey, &inputs->items[i]);
         if (moves && config_shares_database(survey->config)) {

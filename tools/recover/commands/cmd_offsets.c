@@ -131,12 +131,6 @@ static bool offsets_compare_with_group(struct survey *survey, struct err *err)
     return true;
 }
 
-static bool offsets_is_known(const void *unused, const struct survey_partition *partition)
-{
-    (void)unused;
-    return partition->to >= 0;
-}
-
 static bool run_offsets(struct survey *survey, struct err *err)
 {
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
@@ -152,7 +146,7 @@ static bool run_offsets(struct survey *survey, struct err *err)
     if (!ok || !offsets_compare_with_group(survey, err)) {
         return false;
     }
-    survey_keep(survey, SIDE_INPUTS, offsets_is_known, NULL);
+    survey_keep(survey, SIDE_INPUTS, survey_has_to, NULL);
     if (inputs->count == 0) {
         return err_set(err, ERR_DECISION, 0,
                        "the job has no offsets. Check job.name and output.database. If the job has "

@@ -449,11 +449,6 @@ bool reconcile_shared(struct survey *survey, struct err *err)
 
 /* ---- forget ---- */
 
-static bool is_of_topic(const void *topic, const struct survey_partition *partition)
-{
-    return strcmp(partition->topic, topic) == 0;
-}
-
 static bool is_unproved(const void *, const struct survey_partition *partition)
 {
     return survey_judge_input(partition) != MARK_TOPIC_SAME;
@@ -475,7 +470,7 @@ static bool forgetting_judge(struct survey *survey, struct forgetting *found, st
     size_t count;
     bool ok;
 
-    survey_keep(survey, SIDE_INPUTS, is_of_topic, survey->line.input);
+    survey_keep(survey, SIDE_INPUTS, survey_is_of_topic, survey->line.input);
     count = inputs->count;
     survey_keep(survey, SIDE_INPUTS, is_unproved, NULL);
     found->has_begun = inputs->count < count;

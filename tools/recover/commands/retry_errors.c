@@ -154,11 +154,6 @@ static bool on_error_record(void *arg, struct survey_partition *partition,
     return ok;
 }
 
-static bool is_asked(const void *topic, const struct survey_partition *partition)
-{
-    return strcmp(partition->topic, topic) == 0;
-}
-
 static bool choose_records(const struct command_line_offset *wanted,
                            struct survey_partition *partition, struct err *err)
 {
@@ -194,7 +189,7 @@ static bool read_error_topic(struct retrying *it, const struct command_line_offs
             partitions == 0 ? "topic" : "such partition of", wanted->topic,
             partitions == 0 ? ", neither among the job's inputs nor as a dead-letter topic" : "");
     }
-    survey_keep(survey, SIDE_OUTPUTS, is_asked, wanted->topic);
+    survey_keep(survey, SIDE_OUTPUTS, survey_is_of_topic, wanted->topic);
     ok = survey_ask_stable(survey, err);
     for (size_t i = 0; ok && i < outputs->count; i++) {
         ok = choose_records(wanted, &outputs->items[i], err);

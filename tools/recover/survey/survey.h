@@ -203,8 +203,10 @@ void survey_keep(struct survey *survey, enum side side,
                  bool (*is_wanted)(const void *arg, const struct survey_partition *partition),
                  const void *arg);
 
-/* For survey_keep: the job reads this input now, and it is there. */
+/* For survey_keep. The first: the job reads this input now, and it is there. */
 bool survey_is_read(const void *unused, const struct survey_partition *partition);
+bool survey_is_of_topic(const void *topic, const struct survey_partition *partition);
+bool survey_has_to(const void *unused, const struct survey_partition *partition);
 
 /* NULL = there is no such partition. Valid until the next survey_keep. */
 struct survey_partition *survey_find(const struct survey *survey, enum side side, const char *topic,

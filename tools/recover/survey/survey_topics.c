@@ -222,10 +222,19 @@ void survey_keep(struct survey *survey, enum side side,
     partitions->count = count;
 }
 
-bool survey_is_read(const void *unused, const struct survey_partition *partition)
+bool survey_is_read(const void *, const struct survey_partition *partition)
 {
-    (void)unused;
     return partition->is_named && partition->is_there;
+}
+
+bool survey_is_of_topic(const void *topic, const struct survey_partition *partition)
+{
+    return strcmp(partition->topic, topic) == 0;
+}
+
+bool survey_has_to(const void *, const struct survey_partition *partition)
+{
+    return partition->to >= 0;
 }
 
 struct survey_partition *survey_find(const struct survey *survey, enum side side, const char *topic,
