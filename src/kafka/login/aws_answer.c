@@ -51,6 +51,9 @@ static const char *field(yyjson_val *object, const char *name)
     size_t count;
     yyjson_val *value;
 
+    if (!yyjson_is_obj(object)) {
+        return NULL;
+    }
     yyjson_obj_foreach(object, i, count, key, value)
     {
         const char *found = yyjson_get_str(key);
