@@ -73,6 +73,9 @@ foreach(fuzzer IN LISTS fuzzers)
 endforeach()
 target_link_libraries(fuzz_simulate PRIVATE simulate)
 
+# bad_disk.py builds its own, without sanitizers. This one is for the warnings and the linters.
+add_library(bad_disk OBJECT support/bad_disk.c)
+
 # ── cmocka: each FOLDER/test_NAME.c is a program, with the folder's support_*.c ─────────────────
 
 if(NOT CMOCKA_FOUND)

@@ -117,7 +117,8 @@ static bool markers_choose(struct markers *markers, struct err *err)
             row.topic = unnamed->topic;
             row.partition = (int32_t)(i - topics->outputs.count);
         }
-        if (ledger_outputs_find(&markers->rows, row.topic, row.partition) < 0) {
+        if (row.topic != NULL &&
+            ledger_outputs_find(&markers->rows, row.topic, row.partition) < 0) {
             markers_add(markers, &row);
         }
     }
