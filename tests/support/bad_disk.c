@@ -43,6 +43,7 @@ static int disk_sync(long call, int fd)
     return (int)syscall(call, fd);
 }
 
+/* NOLINTBEGIN(readability-inconsistent-declaration-parameter-name): glibc's names are reserved */
 int fsync(int fd)
 {
     return disk_sync(SYS_fsync, fd);
@@ -70,3 +71,4 @@ ssize_t pwrite(int fd, const void *bytes, size_t size, off_t at)
 {
     return pwrite64(fd, bytes, size, at);
 }
+/* NOLINTEND(readability-inconsistent-declaration-parameter-name) */
