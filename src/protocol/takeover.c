@@ -21,7 +21,10 @@ enum takeover_answer takeover_judge(const struct verdict_self *self, bool by_tra
     if (place->offset < 0) {
         return TAKEOVER_UNTOLD;
     }
-    switch (place->ours ? verdict_on_mark(self, text, place->incarnation_known) : MARK_FINE) {
+    const enum mark_verdict verdict =
+        place->ours ? verdict_on_mark(self, text, place->incarnation_known) : MARK_FINE;
+
+    switch (verdict) {
     case MARK_OTHER_LEDGER:
         return TAKEOVER_OTHER_LEDGER;
     case MARK_AHEAD:

@@ -66,7 +66,7 @@ int user_table_declare(struct user_table table, const char *text, sqlite3_vtab *
 
 /* What the tables of the program have in common: SQLite's callbacks for them. */
 struct user_sql *user_table_sql(sqlite3_vtab *table);
-int user_table_connect(sqlite3 *db, void *arg, int argc, const char *const *argv,
+int user_table_connect(sqlite3 *db, void *sql, int argc, const char *const *argv,
                        sqlite3_vtab **table_out, char **error_out);
 int user_table_disconnect(sqlite3_vtab *table);
 int user_table_best_index(sqlite3_vtab *table, sqlite3_index_info *info);

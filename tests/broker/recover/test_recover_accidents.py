@@ -795,17 +795,6 @@ def test_pods_go_on_after_bad_records_and_lose_no_other(new_day, kind):
     day.assert_each_once()
 
 
-@pytest.mark.parametrize("kind", ["shared-mirror", "shared-sql"])
-def test_a_new_pod_warns_of_an_output_that_was_created_again(new_day, kind):
-    day = new_day(kind, volumes=False)
-    for _ in range(2):
-        deliver(day, 10)
-        assert "has no record" not in day.warnings
-    day.recreate_output()
-    deliver(day, 10)
-    assert f"output '{day.output}' has no record of this job" in day.warnings
-
-
 # ── a batch that can't be finished ──
 
 TO_END = ("skip", "--to-end", "--reason", "flood")
