@@ -479,24 +479,25 @@ static bool forgetting_judge(struct survey *survey, struct forgetting *found, st
          survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err);
     for (size_t i = 0; ok && i < inputs->count; i++) {
         struct survey_partition *input = &inputs->items[i];
-        const struct copied_input *copy = has_copies ? &it.last.inputs[i] : NULL;
+        const struct copied_input copy =
+            i < it.last.count ? it.last.inputs[i] : (struct copied_input){0};
         const bool is_marked_old = survey_judge_input(input) == MARK_TOPIC_OTHER;
 
         input->begins_anew = true;
         found->is_old |= is_marked_old;
-        if (has_copies && copy->proof == COPIES_SAME) {
-            input->to = input->mark.ours && !is_marked_old ? -1 : copy->next;
+        if (copy.proof == COPIES_SAME) {
+            input->to = input->mark.ours && !is_marked_old ? -1 : copy.next;
             found->has_begun = true;
             continue;
         }
         input->to = input->log[OFFSET_LOG_START];
-        if (is_marked_old || (has_copies && copy->proof == COPIES_OTHER)) {
+        if (is_marked_old || copy.proof == COPIES_OTHER) {
             found->is_old = true;
             continue;
         }
         /* Where nothing is proved, the person's word counts. */
         found->is_old |=
-            input->mark.offset < 0 && (has_copies ? copy->proof == COPIES_UNPROVED
+            input->mark.offset < 0 && (has_copies ? copy.proof == COPIES_UNPROVED
                                                   : input->input == NULL && inputs->count == count);
         found->is_unsure |= input->mark.offset > input->to || (!has_copies && input->input == NULL);
     }

@@ -301,7 +301,11 @@ static bool partitions_ask(const struct partitions *all, enum table_side side, c
     for (int column = 0; ok && column < 2; column++) {
         strlist_add(answers, mem_text(postgres_text(postgres, 0, column)));
     }
-    return (ok && postgres_run(postgres, mem_text("COMMIT"), err)) || diff_wrap_error(side, err);
+    ok = ok && postgres_run(postgres, mem_text("COMMIT"), err);
+    if (!ok) {
+        diff_wrap_error(side, err);
+    }
+    return ok;
 }
 
 #define BOUND_SQL                                                                                  \
