@@ -622,10 +622,10 @@ def test_a_restored_backup_hides_no_loss_of_a_job_without_headers(new_job, topic
     refuse_to_run(job, "has lost records")
 
 
-@pytest.mark.parametrize("mode, provenance, has_expired, warnings", [
-    ("idempotent", "headers", False, 0), ("idempotent", "headers", True, 1), ("transactional", "none", False, 1)])
-def test_a_restored_backup_doesnt_bring_back_a_loss_that_was_decided(new_job, topics, mode, provenance, has_expired,
-                                                                     warnings):
+@pytest.mark.parametrize("mode, provenance, has_expired", [
+    ("idempotent", "headers", False), ("idempotent", "headers", True), ("transactional", "none", False)])
+def test_a_restored_backup_doesnt_bring_back_a_loss_that_was_decided(new_job, topics, mode, provenance, has_expired):
+    """The marks have today's id."""
     job = make(new_job, mode)
     job.service.settings["output.provenance"] = provenance
     job.feed(40)
@@ -641,7 +641,7 @@ def test_a_restored_backup_doesnt_bring_back_a_loss_that_was_decided(new_job, to
     done = recover("reconcile", job.service.file, "--yes")
     assert done.code == 0, done
     run_to_end(job)
-    assert len(done.complaint.splitlines()) == done.complaint.count("created again after this ledger") == warnings, done
+    assert not done.complaint, done
 
 
 def test_nor_does_it_if_headers_were_turned_on_since(new_job, topics):
@@ -657,7 +657,8 @@ def test_nor_does_it_if_headers_were_turned_on_since(new_job, topics):
     put_back(job.service, backup)
     job.service.settings["output.provenance"] = "headers"
     refuse_to_run(job)
-    assert "created again after this ledger" in recover("reconcile", job.service.file, "--yes").complaint
+    done = recover("reconcile", job.service.file, "--yes")
+    assert done.code == 0 and not done.complaint, done
     run_to_end(job)
 
 
@@ -682,9 +683,11 @@ def test_a_rebuild_names_an_output_that_has_none_of_the_copies(new_job, topics, 
     job.feed(40)
     run_to_end(job)
     put_away(job.service)
-    assert "has no record" not in repr(recover(command, job.service.file))
+    assert "isn't proved" not in repr(recover(command, job.service.file))
     create_again(topics, output)
-    assert recover(command, job.service.file, "--yes").complaint.count(f"'{output}' has no record") == 1
+    done = recover(command, job.service.file, "--yes")
+    assert done.complaint.count(f"'{output}' isn't proved") == 1 and "up to 40 records are lost" in done.text, done
+    assert done.code == (77 if command == "mend" else 0), done
 
 
 def test_a_partition_that_was_empty_has_lost_nothing(new_job, topics):
