@@ -40,7 +40,7 @@ options_of() { "$@" --help | grep -oE '^ +(-., )? *--[a-z-]+=?' | grep -oE -- '-
     [ "$(offered oncesink-recover resolve x.conf --assume = | xargs)" = 'delivered missing' ]
     [ "$(offered oncesink-recover resolve x.conf --assume = m)" = missing ]
     [ "$(offered oncesinkd --set = job.n)" = job.name= ]
-    [ "$(offered oncesink-simulate run -X job.)" = job.name= ]
+    [ "$(offered oncesink-simulate run -X job.n)" = job.name= ]
 }
 
 @test "file names are left to bash" {
