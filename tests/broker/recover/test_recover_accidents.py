@@ -296,6 +296,22 @@ def test_replay_leaves_to_a_shared_job_what_its_group_sends_again(new_day):
     day.assert_each_once()
 
 
+def test_an_accepted_loss_does_not_cover_what_a_shared_jobs_restored_database_lacks(new_day):
+    day = new_day("shared-postgres")
+    deliver(day, 10)
+    day.back_up()
+    deliver(day, 40)
+    day.send(4)
+    day.expire_input()
+    day.send(10)
+    Operator(day).recover()
+    day.restore_database()
+    day.send(10)
+    assert day.run() == 77 and "lost to retention" in day.warnings, day.told()
+    Operator(day).recover()
+    day.assert_as_announced()
+
+
 def test_mend_replaces_the_empty_ledger_that_a_refused_start_has_left(new_day):
     day = new_day("mirror")
     deliver(day, 40)

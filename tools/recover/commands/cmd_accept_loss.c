@@ -227,6 +227,11 @@ static bool accept_shared_inputs(struct survey *survey, struct move *move, struc
             move->marks = MARKS_FREE;
         }
     }
+    /* The ledger would accept all below these offsets, also what a restored database lacks
+     * later. */
+    if (move->offsets.count > 0) {
+        survey->partitions[SIDE_INPUTS].count = 0;
+    }
     if (count > 0 && survey->line.yes && !moves) {
         answer_add(&survey->answer, "Other processes still run, so only this ledger accepts that.");
     }
