@@ -150,6 +150,50 @@ static void a_path_excludes_a_nested_field(void **state)
          .refused = "is in the keys");
 }
 
+static void a_path_leads_into_a_map_of_pairs(void **state)
+{
+    (void)state;
+    PLAY("(m)", SET(exclude, "m.e, m.7"), .records = {"- {'m':[['e',1],[7,2],[8,3],['e']]}"},
+         .rows = "'[[8,3],['e']]'");
+    PLAY("(m)", SET(exclude, "m.e"), .records = {"- {'m':'[[\\'e\\',1]]'}"}, .rows = "'[]'");
+    PLAY("(m)", SET(exclude, "m.1.e"), .records = {"- {'m':[[1,{'e':1}],[2,{'e':2}]]}"},
+         .rows = "'[[1,{}],[2,{'e':2}]]'");
+    PLAY("(m)", SET(exclude, "m.e, m.u.e"),
+         .records = {"- {'m':[{'key':'e','value':1},{'key':'u','value':{'e':1}}]}"},
+         .rows = "'[{'key':'u','value':{}}]'");
+    PLAY("(m)", SET(exclude, "m[*].value"), .records = {"- {'m':[{'key':'e','value':1}]}"},
+         .rows = "'[{'key':'e'}]'");
+}
+
+static void a_text_that_hides_the_excluded_field_is_refused(void **state)
+{
+#define HIDES(text)                                                                                \
+    PLAY("(u)", SET(exclude, "u.e"), .records = {"- {'u':'" text "'}"}, .rows = "",                \
+         .refused = "leads into")
+    (void)state;
+    HIDES("\\f{\\'e\\':1}");
+    HIDES("\\u00a0{e:1}");
+    HIDES("data:{\\'E\\':1}");
+    HIDES("eyJlIjoxfQ=="); /* {"e":1} */
+#undef HIDES
+    PLAY("(u)", SET(exclude, "u.e"),
+         .records = {"- {'u':'none'}", "- {'u':'data:{\\'be\\':1}'}", "- {'u':'eyJmIjoxfQ=='}"},
+         .query = "SELECT count(*) FROM t", .rows = "3");
+    PLAY("(kafka_key, a)", SET(exclude, "c"), .records = {"\f{'c':1} {'a':1}"}, .rows = "",
+         .refused = "invalid JSON");
+}
+
+static void a_path_into_bytes_stops_until_they_are_excluded(void **state)
+{
+#define BYTES .records = {"- " TYPED("{'field':'b','type':'bytes'}", "{'a':1,'b':'H4sI'}")}
+    (void)state;
+    PLAY("(a, b)", SET(exclude, "$.b.e"), BYTES, .rows = "", .refused = "= $.b.e, orders.$.b");
+    PLAY("(a, b)", SET(exclude, "$.b.e, orders.$.b"), BYTES, .rows = "1|NULL");
+    /* This b may be a table. */
+    PLAY("(a, b)", SET(exclude, "b.e"), BYTES, .query = "SELECT a FROM t", .rows = "1");
+#undef BYTES
+}
+
 static void an_entry_with_a_table_s_name_is_also_a_path(void **state)
 {
     (void)state;
@@ -235,11 +279,21 @@ static void a_renamed_excluded_field_stops_though_its_name_is_used_again(void **
          .rows = "1|1", .refused = "and gained n");
     PLAY("(a, x)", SET(exclude, "e"), MIGRATES("{'a':1,'e':1}", "{'a':2,'e':2,'x':2}"),
          .rows = "1|NULL; 2|2");
-    PLAY("(a, n)", SET(exclude, "e"), MIGRATES("{'a':1,'e':1,'n':1}", "{'a':2,'n':2,'e':2}"),
+    PLAY("(a, n)", SET(exclude, "e"), MIGRATES("{'e':1,'a':1,'n':1}", "{'a':2,'n':2,'e':2}"),
          .rows = "1|1; 2|2");
     PLAY("(a, x)", SET(exclude, "e"), MIGRATES("{'a':1,'e':1}", "{'x':2,'e':2}"),
          .rows = "NULL|2; 1|NULL");
 #undef REUSED
+}
+
+static void an_excluded_field_that_swaps_names_stops(void **state)
+{
+#define SWAPPED MIGRATES("{'a':1,'e':1,'n':1}", "{'a':2,'n':2,'e':2}")
+    (void)state;
+    PLAY("(a, n)", SET(exclude, "e"), SWAPPED, .rows = "1|1", .refused = "swapped their names");
+    PLAY("(a, n)", SET(exclude, "e, n"), SWAPPED, .rows = "1|NULL; 2|NULL");
+    PLAY("(a, n)", SET(exclude, "e"), SET(rename, "n:n"), SWAPPED, .rows = "1|1; 2|2");
+#undef SWAPPED
 }
 
 static void the_place_of_a_renamed_excluded_field_tells_its_new_name(void **state)
@@ -409,6 +463,10 @@ int main(void)
         cmocka_unit_test(the_lists_remove_nothing_that_the_table_needs),
         cmocka_unit_test(an_excluded_field_has_no_other_way_into_the_table),
         cmocka_unit_test(a_path_excludes_a_nested_field),
+        cmocka_unit_test(a_path_leads_into_a_map_of_pairs),
+        cmocka_unit_test(a_text_that_hides_the_excluded_field_is_refused),
+        cmocka_unit_test(a_path_into_bytes_stops_until_they_are_excluded),
+        cmocka_unit_test(an_excluded_field_that_swaps_names_stops),
         cmocka_unit_test(an_entry_with_a_table_s_name_is_also_a_path),
         cmocka_unit_test(plain_fields_named_before_and_after_go_with_an_exclusion),
         cmocka_unit_test(a_renamed_field_lets_no_event_s_row_into_the_column_of_its_name),

@@ -55,10 +55,11 @@ static bool text_may_have_fields(const char *text)
     if (isalnum((unsigned char)text[0])) {
         return false; /* as most texts */
     }
-    text += text_mark(text, strnlen(text, 3));
-    text += strspn(text, " \t\r\n");
+    while (text[0] != '\0' && !isgraph((unsigned char)text[0])) {
+        text++; /* any space of Unicode, or a byte order mark */
+    }
     if (text[0] != '"') {
-        return text[0] == '{' || (text[0] == '[' && strchr(text, '{') != NULL);
+        return text[0] == '{' || (text[0] == '[' && (text[1] == '[' || strchr(text, '{') != NULL));
     }
     doc = change_json_read((struct bytes){.at = text, .size = (int64_t)strlen(text)});
     if (doc != NULL) {
@@ -97,10 +98,11 @@ static bool paths_enter(const struct field_map *map, yyjson_val *row)
 
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
         const char *text = change_json_name(name);
+        yyjson_val *value = yyjson_obj_iter_get_val(name);
 
         /* The path ".a" leads into the field with the empty name. */
         if ((text[0] == '\0' || (map->path_initials & field_map_initial(text)) != 0) &&
-            value_may_have_fields(yyjson_obj_iter_get_val(name)) &&
+            (yyjson_is_ctn(value) || yyjson_is_str(value)) &&
             paths_begin(map, text, yyjson_get_len(name), '.')) {
             return true;
         }
@@ -140,9 +142,16 @@ static yyjson_doc *cutting_read(const char *text, size_t size)
     return change_json_read((struct bytes){.at = text + mark, .size = (int64_t)(size - mark)});
 }
 
+static void cutting_put_comma(struct cutting *cutting)
+{
+    const char last = cutting->out.at[cutting->out.size - 1];
+
+    buffer_put(&cutting->out, ",", last == '{' || last == '[' ? 0 : 1);
+}
+
 static void cutting_put_name(struct cutting *cutting, yyjson_val *name)
 {
-    buffer_put(&cutting->out, ",", cutting->out.at[cutting->out.size - 1] == '{' ? 0 : 1);
+    cutting_put_comma(cutting);
     change_json_put(name, &cutting->out);
     buffer_put(&cutting->out, ":", 1);
 }
@@ -197,7 +206,7 @@ static void cutting_put_schema(struct cutting *cutting, yyjson_val *schema)
     cutting->depth++;
     buffer_put(&cutting->out, yyjson_is_obj(schema) ? "{" : "[", 1);
     for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
-        buffer_put(&cutting->out, ",", items.idx > 1 ? 1 : 0);
+        cutting_put_comma(cutting);
         cutting_put_schema(cutting, item);
     }
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
@@ -241,14 +250,48 @@ static void cutting_put_object(struct cutting *cutting, yyjson_val *object, enum
     buffer_put(&cutting->out, "}", 1);
 }
 
+/* Connect writes a map whose keys may be other than strings as pairs: [KEY, VALUE] in JSON, and
+ * {"key": KEY, "value": VALUE} in Avro. False: the item is no pair that a path names. */
+static bool cutting_put_pair(struct cutting *cutting, yyjson_val *item)
+{
+    const bool is_array = yyjson_is_arr(item);
+    yyjson_val *key = is_array ? yyjson_arr_get(item, 0) : yyjson_obj_get(item, "key");
+    yyjson_val *value = is_array ? yyjson_arr_get(item, 1) : yyjson_obj_get(item, "value");
+    const struct bytes name = change_json_text(key);
+    const size_t size = cutting->path.size;
+    bool is_named = true;
+
+    if (name.at == NULL || value == NULL || yyjson_get_len(item) != 2) {
+        return false;
+    }
+    strbuf_add(&cutting->path, ".%.*s", (int)name.size, name.at);
+    if (cutting_excludes(cutting, IN_ROW)) {
+        cutting->cuts++;
+    } else if (paths_begin(cutting->map, cutting->path.at, cutting->path.size, '.')) {
+        cutting_put_comma(cutting);
+        strbuf_add(&cutting->out, "%s", is_array ? "[" : "{\"key\":");
+        change_json_put(key, &cutting->out);
+        strbuf_add(&cutting->out, "%s", is_array ? "," : ",\"value\":");
+        cutting_put(cutting, value, IN_ROW);
+        strbuf_add(&cutting->out, "%s", is_array ? "]" : "}");
+    } else {
+        is_named = false;
+    }
+    cutting->path.size = size;
+    cutting->path.at[size] = '\0';
+    return is_named;
+}
+
 static void cutting_put_array(struct cutting *cutting, yyjson_val *array)
 {
     yyjson_arr_iter items = yyjson_arr_iter_with(array);
 
     buffer_put(&cutting->out, "[", 1);
     for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
-        buffer_put(&cutting->out, ",", items.idx > 1 ? 1 : 0);
-        cutting_put(cutting, item, IN_ROW);
+        if (!cutting_put_pair(cutting, item)) {
+            cutting_put_comma(cutting);
+            cutting_put(cutting, item, IN_ROW);
+        }
     }
     buffer_put(&cutting->out, "]", 1);
 }
@@ -293,6 +336,10 @@ static void cutting_put(struct cutting *cutting, yyjson_val *value, enum place p
         const bool is_json = cutting_put_string(cutting, value, place);
 
         cutting->is_unreadable |= !is_json && is_on_path;
+    } else if (yyjson_is_str(value) && place == IN_ROW) {
+        cutting->is_unreadable |=
+            is_on_path && exclusion_is_hidden(cutting->map, cutting->path.at, value);
+        change_json_put(value, &cutting->out);
     } else {
         cutting->is_unreadable |=
             place != IN_ROW && !yyjson_is_null(value) && (!cutting->is_key || yyjson_is_arr(value));
@@ -405,7 +452,6 @@ static struct cutting cutting_try_key(struct field_map *map, const struct change
 bool exclusion_check(struct field_map *map, const struct change *change,
                      const struct source_table *source, struct row *row)
 {
-    const bool has_paths = map->path_initials != 0;
     struct cutting key;
 
     if (!map->may_exclude) {
@@ -419,9 +465,13 @@ bool exclusion_check(struct field_map *map, const struct change *change,
             "keys of the topic '%s'. The table gets these keys: change the list",
             map->scope.topic);
     }
-    if (has_paths && (cutting_try(map, change->row.json).is_unreadable ||
-                      cutting_try(map, change->before.json).is_unreadable)) {
-        return row_refuse(row, "value", "a path of output.table.exclude leads into invalid JSON");
+    if (paths_enter(map, change->row.json) && !exclusion_check_bytes(map, change->row.type, row)) {
+        return false;
+    }
+    if (cutting_try(map, change->row.json).is_unreadable ||
+        cutting_try(map, change->before.json).is_unreadable) {
+        return row_refuse(row, "value",
+                          "a path of output.table.exclude leads into invalid JSON, or into base64");
     }
     if (key.is_unreadable && field_map_takes_key(map)) {
         return row_refuse(row, "key", "invalid JSON, which may have an excluded field");

@@ -5,8 +5,8 @@
  *     the column kafka_raw                    exclusion_write_value
  *     a record that is set aside              exclusion_withhold, before it is stored or sent
  *
- * A path leads through objects, through each item of an array, and through strings that contain
- * JSON. Its names match in any case. Main thread. */
+ * A path leads through objects, through each item of an array, through a map's pairs, and through
+ * strings that contain JSON. Its names match in any case. Main thread. */
 #ifndef EXCLUSION_H
 #define EXCLUSION_H
 
@@ -27,8 +27,8 @@ bool exclusion_cut(struct field_map *map, struct change *change, struct records 
                    struct input_record *record);
 
 /* After exclusion_cut. `source`: what the topic's earlier events have told. False: the table might
- * still get an excluded value, and row->fault says how. It is nested in the key, or is in invalid
- * JSON, or the source may have renamed its field. */
+ * still get an excluded value, and row->fault says how. It is nested in the key, or is in bytes
+ * or invalid JSON, or the source may have renamed its field. */
 bool exclusion_check(struct field_map *map, const struct change *change,
                      const struct source_table *source, struct row *row);
 

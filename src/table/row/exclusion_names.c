@@ -142,6 +142,88 @@ bool exclusion_check_spelling(struct field_map *map, const struct change *change
     return ok;
 }
 
+/* ---- bytes ---- */
+
+bool exclusion_is_hidden(const struct field_map *map, const char *field, yyjson_val *string)
+{
+    struct buffer bytes = {0};
+    struct bytes text = change_json_text(string);
+    const char *object;
+    bool is_hidden = false;
+
+    if (change_json_read_base64(string, &bytes) && bytes.size > 0) {
+        *buffer_room(&bytes, 1) = '\0';
+        text = (struct bytes){.at = bytes.at, .size = (int64_t)bytes.size};
+    }
+    object = memchr(text.at, '{', (size_t)text.size);
+    for (size_t i = 0; object != NULL && i < map->paths.count; i++) {
+        const char *rest = path_behind(map->paths.items[i], field);
+        const char *name = rest != NULL && rest[0] == '.' ? strrchr(rest, '.') + 1 : "";
+
+        for (const char *at = object; name[0] != '\0' && (at = strcasestr(at + 1, name)) != NULL;) {
+            is_hidden |= at[-1] == '"' && strspn(at + strlen(name), "\\\"") > 0;
+        }
+    }
+    buffer_deinit(&bytes);
+    return is_hidden;
+}
+
+static const struct field_type *type_skip_lists(const struct field_type *type)
+{
+    while (type != NULL && type->kind == FIELD_LIST) {
+        type = field_type_item(type);
+    }
+    return type;
+}
+
+/* The size of the path's beginning that names a field of bytes; 0 = the path leads into none. */
+static size_t path_find_bytes(const char *path, const struct field_type *type)
+{
+    for (const char *at = path, *dot; type != NULL && (dot = strchr(at, '.')) != NULL;
+         at = dot + 1) {
+        const struct field_type *inside = type->kind == FIELD_MAP ? field_type_item(type) : NULL;
+
+        for (size_t i = 0; type->kind == FIELD_STRUCT && i < type->count; i++) {
+            const char *name = type->members[i].name;
+
+            if (name != NULL && at + strlen(name) == dot && path_behind(at, name) != NULL) {
+                inside = &type->members[i];
+            }
+        }
+        type = type_skip_lists(inside);
+        if (type != NULL && type->kind == FIELD_BYTES) {
+            return (size_t)(dot - path);
+        }
+    }
+    return 0;
+}
+
+bool exclusion_check_bytes(struct field_map *map, const struct field_type *type, struct row *row)
+{
+    const char *list = map->config->table.exclude;
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < map->paths.count; i++) {
+        const char *path = map->paths.items[i];
+        const int size = (int)path_find_bytes(path, type);
+        char *field = size == 0 ? NULL : mem_print("%.*s", size, path);
+        char *first = size == 0 ? NULL : mem_print("$.%.*s", (int)strcspn(path, "."), path);
+
+        /* Without "$.", the first name may be that of a table. */
+        ok = size == 0 || strstr(list, first) == NULL || strlist_has(&map->paths, field) ||
+             row_refuse_table(row,
+                              "the excluded path %s leads into bytes, which the job can't read. To "
+                              "leave them out, %s",
+                              path,
+                              mapping_advice("exclude", list, ROW_FAULT_SIZE / 3, "%s.$.%s",
+                                             map->scope.topic, field)
+                                  .text);
+        free(first);
+        free(field);
+    }
+    return ok;
+}
+
 /* ---- a field that may be an excluded one ---- */
 
 /* True: the table would get the field, and no entry says that it may. `rest`: as path_behind. */
@@ -315,6 +397,19 @@ static size_t migration_find_by_place(const struct migration *migration, size_t 
     return migration->count;
 }
 
+/* The field that has changed places with the old one, if no entry decides on it; else NULL. */
+static const char *migration_find_swapped(const struct migration *migration, size_t old,
+                                          const char *rest)
+{
+    const size_t at = migration_place(migration, old);
+
+    return at != old && at < migration->count && old < migration->count &&
+                   at < migration->old->count && migration_place(migration, at) == old &&
+                   field_is_undecided(migration->map, migration->names[old], rest)
+               ? migration->names[old]
+               : NULL;
+}
+
 static bool migration_check_path(const struct migration *migration, const char *path,
                                  struct row *row)
 {
@@ -322,7 +417,19 @@ static bool migration_check_path(const struct migration *migration, const char *
     size_t at = migration->count;
 
     for (size_t i = 0; rest == NULL && i < migration->old->count; i++) {
-        rest = path_behind(path, migration->old->fields[i].name);
+        const char *name = migration->old->fields[i].name;
+        const char *other;
+
+        rest = path_behind(path, name);
+        if (rest != NULL && (other = migration_find_swapped(migration, i, rest)) != NULL) {
+            return row_refuse_field(
+                row, migration->map,
+                mem_print("in the topic '%s', the excluded field %s has changed "
+                          "places with %s, so the source may have swapped "
+                          "their names",
+                          migration->map->scope.topic, name, other),
+                other, rest);
+        }
         rest = rest != NULL && migration_loses(migration, i) ? rest : NULL;
         at = rest != NULL ? migration_find_by_place(migration, i, rest) : at;
     }

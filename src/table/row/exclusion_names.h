@@ -2,6 +2,7 @@
  * output.table.exclude lacks:
  *
  *     an entry is spelled as for another tool        u[0].email, $.after.ssn, "email"
+ *     a path leads into bytes                        $.attachment.email
  *     the source has renamed a column                ssn ─► tax_id
  *     another table of the source has the same rows  sales ─► sales_2026, users ─► accounts
  *
@@ -17,6 +18,13 @@ bool exclusion_may_misspell(const struct field_map *map, const char *field);
 /* ERR_DECISION: an entry misses a field of this record only by its spelling. */
 MUST_CHECK bool exclusion_check_spelling(struct field_map *map, const struct change *change,
                                          struct err *err);
+
+/* `string` is no JSON, and `field` is its path. True: it has JSON in base64, or behind other text,
+ * and that JSON has the last name of a path that leads into the field. */
+bool exclusion_is_hidden(const struct field_map *map, const char *field, struct yyjson_val *string);
+
+/* `type`: the row's; may be NULL. False: a path leads into bytes, and row->fault says so. */
+bool exclusion_check_bytes(struct field_map *map, const struct field_type *type, struct row *row);
 
 /* `source`: what the topic's earlier events have told. False: the source may have renamed an
  * excluded field, and row->fault says so. */
