@@ -72,7 +72,6 @@ RELAYS = re.compile(r"(%s|\W|input|waiting)*$|%s: %s; trying again%s|%s.* Signs 
 SHARED = {
     "waiting for it for ... s": 2, "a transaction is open": 3, "is set aside": 2,
     "may differ from its source now": 3,
-    "nothing tells whether this is the newest ledger": 2,
     "a recovery would then stop": 2, "both read the records between": 3,
     "with a new producer": 3, "the service manager": 3,
     "has no effect": 5, "should be below": 2, "the first batch of this new ledger": 2,

@@ -346,8 +346,6 @@ class Day:
         if " mend " not in command:
             self.lost.take(text, exposed)
         self.duplicated.take(text, self.forgotten)
-        if re.search(r"nothing tells whether .* is duplicated", text):
-            self.duplicated.covered |= self.forgotten
 
     def compare(self):
         """The numbers that are missing, and those that are there once more."""

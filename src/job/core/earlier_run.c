@@ -5,9 +5,11 @@
  *     it has none, or has no batch     the last TAIL_OFFSETS offsets, and as many from the time of
  *                                      the job's first input record on: a copy has that time, too
  *
- * Only committed records count, and no open transaction is waited for. */
+ * Only committed records count, and no open transaction is waited for. Without headers nothing is
+ * read: any record that the ledger doesn't know may be of an earlier run. */
 #include "job/core/earlier_run.h"
 
+#include "base/advice.h"
 #include "base/clamp.h"
 #include "base/log.h"
 #include "base/mem.h"
@@ -327,8 +329,60 @@ static bool look_read_first_copies(struct look *look, const struct range_span *s
     return look_read(look, err);
 }
 
+/* Without headers. The offset after a place is that of the transaction's marker. */
+static bool look_count_unknown(struct look *look, struct err *err)
+{
+    struct earlier_run *run = look->run;
+    const struct config *config = run->runtime->config;
+    const char *topic = NULL;
+
+    for (size_t i = 0; i < look->count; i++) {
+        const struct range_span *span = &look->spans[i];
+        const int64_t known = look->places[i] < 0 ? 0 : look->places[i] + 1;
+        const int64_t from = span->from > known ? span->from : known;
+
+        if (from < span->until && (look->is_new || look->places[i] >= 0)) {
+            run->unknown += span->until - from;
+            topic = span->topic;
+        }
+    }
+    if (topic == NULL) {
+        return true;
+    }
+    if (!look->is_new) {
+        return err_set(err, ERR_DECISION, 0,
+                       "group '%s' has no mark, and '%s' has records that this ledger doesn't "
+                       "know. Without headers (output.provenance), they may be a newer ledger's. "
+                       "Start with the newest ledger. If this is the one, confirm that: %s",
+                       config->group_id, topic, advice_command("reconcile").text);
+    }
+    run->is_other_ledger = true;
+    return err_set(err, ERR_DECISION, 0,
+                   "the ledger is new, and '%s' has records. Without headers (output.provenance), "
+                   "they may be this job's. If the job has run before, use its ledger. If it is "
+                   "new, or that ledger is lost, confirm that it begins: %s",
+                   topic, advice_command("restart-from-beginning").text);
+}
+
+/* Without headers, a mark or a person's decision must vouch for the ledger. A job that takes
+ * another group's work over expects that one's records. Positions have their own check (R7). */
+static bool look_is_needless(const struct look *look)
+{
+    const struct config *config = look->run->runtime->config;
+
+    if (config->provenance == PROVENANCE_HEADERS) {
+        return false;
+    }
+    if (look->is_named || look->run->has_marks) {
+        return true;
+    }
+    return look->is_new ? look->is_anew || config->start_group != NULL
+                        : config->provenance == PROVENANCE_POSITIONS;
+}
+
 static bool look_through(struct look *look, struct err *err)
 {
+    const bool has_headers = look->run->runtime->config->provenance == PROVENANCE_HEADERS;
     const bool seeks_first_copies = (look->is_new || look->is_named) && !look->is_anew;
     struct range_span *skipped;
     bool has_skipped = false;
@@ -349,7 +403,8 @@ static bool look_through(struct look *look, struct err *err)
     ok = look_ask(look, OFFSET_LAST_STABLE, err);
     for (size_t i = 0; ok && i < look->count; i++) {
         const int64_t end = look->offsets[i].offset;
-        const bool reads_all = look->places[i] >= 0 && !look->is_new && !look->is_named;
+        const bool reads_all =
+            !has_headers || (look->places[i] >= 0 && !look->is_new && !look->is_named);
 
         skipped[i].until = clamp(reads_all ? 0 : end - TAIL_OFFSETS, skipped[i].from, INT64_MAX);
         has_skipped |= skipped[i].from < skipped[i].until;
@@ -357,7 +412,7 @@ static bool look_through(struct look *look, struct err *err)
         look->spans[i].from = look->run->skips_tail ? end : skipped[i].until;
         look->spans[i].until = end;
     }
-    ok = ok && look_read(look, err) &&
+    ok = ok && (has_headers ? look_read(look, err) : look_count_unknown(look, err)) &&
          (!has_skipped || !seeks_first_copies || look_read_first_copies(look, skipped, err));
     free(skipped);
     return ok;
@@ -370,9 +425,6 @@ bool earlier_run_check(struct earlier_run *run, struct err *err)
         .run = run, .is_named = run->named != NULL, .is_new = run->runtime->identity->batch == 0};
     bool ok;
 
-    if (run->runtime->config->provenance != PROVENANCE_HEADERS) {
-        return true;
-    }
     if (ledger != NULL && (!ledger_has_begun_anew(ledger, &look.is_anew, err) ||
                            !setting_is(ledger, ALONE_NOTE, "true", &look.is_alone, err) ||
                            !setting_is(ledger, ALONE_NOTE, "false", &look.was_member, err) ||
@@ -380,7 +432,7 @@ bool earlier_run_check(struct earlier_run *run, struct err *err)
         return false;
     }
     look_list_topics(&look);
-    ok = look_through(&look, err);
+    ok = look_is_needless(&look) || look_through(&look, err);
     range_reader_free(look.reader);
     free(look.spans);
     free(look.places);

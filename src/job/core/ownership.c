@@ -254,7 +254,8 @@ static bool check_earlier_run(struct recovery *recovery, struct err *err)
                               .metadata = &recovery->topics->metadata,
                               .patience = &patience,
                               .pipeline = recovery->pipeline,
-                              .skips_tail = !is_sql || recovery->topics->keeper->reads_outputs};
+                              .skips_tail = runtime->config->provenance == PROVENANCE_HEADERS &&
+                                            (!is_sql || recovery->topics->keeper->reads_outputs)};
 
     if (is_sql && !earlier_run_note_start(runtime, recovery->was_member, err)) {
         return false;
@@ -275,68 +276,60 @@ static bool was_member(const struct recovery *recovery, const struct group_offse
     return told.was_member && !told.strangers && recovery->active->phase == PHASE_IDLE;
 }
 
-/* The ledger is new, and the job fills only its tables. So neither a mark, an output nor a database
- * would tell of a lost one. */
-static bool is_told_only_by_group(const struct recovery *recovery)
-{
-    return recovery->runtime->identity->created && recovery->lacks_marks &&
-           recovery->pipeline != NULL && recovery->database == NULL &&
-           !pipeline_sends(recovery->pipeline);
-}
-
 /* Kafka deletes a topic's offsets with the topic, and an empty group some minutes later. */
 static bool group_has_lost_offsets(const struct runtime *runtime)
 {
     const struct patience patience = {.timeout_ms = GROUP_WAIT_MS};
+    const char *group = runtime->config->group_id;
+    rd_kafka_t *admin = runtime->admin[SIDE_INPUTS];
+    rd_kafka_topic_partition_list_t *offsets = NULL;
     enum group_use use = GROUP_USE_UNKNOWN;
     struct err ignored;
+    bool has_lost;
 
-    return group_members_ask_use(runtime->admin[SIDE_INPUTS], runtime->config->group_id, false,
-                                 &patience, &use, &ignored) &&
-           use == GROUP_USE_EMPTY;
+    if (!group_members_ask_use(admin, group, false, &patience, &use, &ignored) ||
+        use != GROUP_USE_EMPTY ||
+        !group_offsets_read_all(admin, group, &patience, &offsets, &ignored)) {
+        return false;
+    }
+    has_lost = offsets->cnt == 0;
+    rd_kafka_topic_partition_list_destroy(offsets);
+    return has_lost;
 }
 
-static void warn_of_new_ledger(const struct runtime *runtime, const char *hint, bool may_duplicate)
-{
-    const struct strlist *inputs = &runtime->config->input_topics;
-
-    log_warning("the ledger is new, and %s: nothing tells whether the job has run before. If so, "
-                "%s. If '%s' was recreated since, the old topic's records are missing. If "
-                "retention has deleted unread input, these records are lost, too",
-                hint,
-                may_duplicate ? "all that it reads again is duplicated" : "its tables are lost",
-                inputs->count > 0 ? inputs->items[0] : "an input");
-}
-
-bool ownership_tell_unproved(struct recovery *recovery, struct err *err)
+/* O4, the missing mark. If a job fills only the ledger's tables, no output or database tells of a
+ * lost ledger. */
+static bool check_empty_group(const struct recovery *recovery, struct err *err)
 {
     const struct runtime *runtime = recovery->runtime;
-    const struct outputs *outputs = &recovery->topics->outputs;
-    bool has_records = false;
     bool is_anew = false;
 
-    if (!recovery->lacks_marks) {
-        return true;
-    }
-    recovery->lacks_marks = false;
-    for (size_t i = 0; i < outputs->count; i++) {
-        has_records |= outputs->items[i].next > 0;
-    }
-    if (runtime->identity->batch > 0) {
-        if (has_records && runtime->config->provenance == PROVENANCE_NONE) {
-            log_warning("without marks and headers, nothing tells whether this is the newest "
-                        "ledger. If it is a backup, all that was delivered since is duplicated");
-        }
+    if (!recovery->lacks_marks || recovery->topics->inputs.count > 0 ||
+        recovery->pipeline == NULL || recovery->database != NULL ||
+        pipeline_sends(recovery->pipeline)) {
         return true;
     }
     if (!ledger_has_begun_anew(runtime->ledger, &is_anew, err)) {
         return false;
     }
-    if (!is_anew && has_records && runtime->config->provenance != PROVENANCE_HEADERS) {
-        warn_of_new_ledger(runtime, "the outputs have records without headers", true);
-    } else if (!is_anew && recovery->has_empty_group) {
-        warn_of_new_ledger(runtime, "its group is there without offsets", false);
-    } else if (!is_anew) {
+    return is_anew || !group_has_lost_offsets(runtime) ||
+           err_set(err, ERR_DECISION, 0,
+                   "the ledger is new, but group '%s' was in use, and has lost its offsets. So the "
+                   "job may have run before its input was recreated. Only its ledger has those "
+                   "records: use that one, or a backup. To begin with empty tables: %s",
+                   runtime->config->group_id, advice_command("restart-from-beginning").text);
+}
+
+bool ownership_tell_new(struct recovery *recovery, struct err *err)
+{
+    const bool is_new = recovery->lacks_marks && recovery->runtime->identity->batch == 0;
+    bool is_anew = false;
+
+    recovery->lacks_marks = false;
+    if (is_new && !ledger_has_begun_anew(recovery->runtime->ledger, &is_anew, err)) {
+        return false;
+    }
+    if (is_new && !is_anew) {
         log_info(OWNERSHIP_NEW_JOB);
     }
     return true;
@@ -362,9 +355,7 @@ bool ownership_check(struct recovery *recovery, struct err *err)
     recovery->was_member = ok && was_member(recovery, items, count);
     ok = ok && (!recovery->was_member || members_follow_group(recovery, items, count, err)) &&
          mark_judge(recovery, items, count, err);
-    if (ok && is_told_only_by_group(recovery) && !look_at_marks(recovery, items, count).others) {
-        recovery->has_empty_group = group_has_lost_offsets(recovery->runtime);
-    }
     free(items);
-    return ok && database_check_group(recovery->runtime, err) && check_earlier_run(recovery, err);
+    return ok && check_empty_group(recovery, err) && database_check_group(recovery->runtime, err) &&
+           check_earlier_run(recovery, err);
 }

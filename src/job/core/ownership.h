@@ -8,9 +8,8 @@
 /* ERR_DECISION: another ledger, a stale one, a copy. recovery->topics knows the inputs. */
 MUST_CHECK bool ownership_check(struct recovery *recovery, struct err *err);
 
-/* After the look at the outputs. Without a mark, some jobs can't tell a lost or restored ledger
- * from the right one (O4, the missing mark). The log then says so, once. */
-MUST_CHECK bool ownership_tell_unproved(struct recovery *recovery, struct err *err);
+/* After the look at the outputs: logs OWNERSHIP_NEW_JOB, if that is so. */
+MUST_CHECK bool ownership_tell_new(struct recovery *recovery, struct err *err);
 
 #define OWNERSHIP_NEW_JOB "nothing shows an earlier run of this job: it begins as a new one"
 

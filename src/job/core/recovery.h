@@ -27,10 +27,9 @@ struct recovery {
     /* ownership.c: the group has marks of this ledger's transactions alone, and none is newer. So
      * the outputs hold nothing of a batch that the ledger doesn't know. */
     bool is_told;
-    bool lacks_marks;     /* ownership.c: the group had none at the start, and no line says so */
-    bool has_empty_group; /* ownership.c: but the group was there, and the ledger is new */
-    bool was_member;      /* ownership.c: the ledger's last process shared the job */
-    bool modes_checked;   /* shared_group.c: no partition has a mark of idempotent mode */
+    bool lacks_marks;   /* ownership.c: the group had none at the start, and no line says so */
+    bool was_member;    /* ownership.c: the ledger's last process shared the job */
+    bool modes_checked; /* shared_group.c: no partition has a mark of idempotent mode */
 
     /* late_writes.c */
     int64_t late_writes_until_ms; /* job clock; 0 = nothing late can come any more */

@@ -421,9 +421,9 @@ static bool take_inputs(struct resume *resume, struct err *err)
     if (are_marks_fresh(resume)) {
         return true;
     }
-    /* Once they are written, no later start can warn that they were missing. */
+    /* Once they are written, no later start can tell that they were missing. */
     if (recovery->lacks_marks &&
-        (!recovery_look(recovery, err) || !ownership_tell_unproved(recovery, err))) {
+        (!recovery_look(recovery, err) || !ownership_tell_new(recovery, err))) {
         return false;
     }
     return note_foreign(resume, err) && resume_write(resume, err);

@@ -182,7 +182,7 @@ bool start_run(struct job *job, struct err *err)
     /* A transactional batch is recovered by `ready`, an idempotent one by recovery_look. The
      * inputs' reader connects meanwhile. */
     return reader_open(&job->reader, err) && job->topics.keeper->ready(&job->recovery, err) &&
-           recovery_look(&job->recovery, err) && ownership_tell_unproved(&job->recovery, err) &&
+           recovery_look(&job->recovery, err) && ownership_tell_new(&job->recovery, err) &&
            reconfigure_note_settings(job, false, err);
 }
 

@@ -171,29 +171,46 @@ def test_a_command_says_that_it_cannot_tell_a_backup_without_marks_and_headers(n
     outdate(day)
     day.delete_group()
     assert counts(day, "rewind", "--to", f"{day.input}[0]=19") == (0, None)
-    day.must_run()
-    assert "nothing tells whether this is the newest ledger" in day.warnings
 
 
-@pytest.mark.parametrize("kind", ["no-headers", "sqlite"])
-def test_a_new_ledger_warns_if_only_a_hint_is_left_of_an_earlier_run(new_day, kind):
+def test_without_marks_and_headers_a_backup_waits_until_a_person_accepts_the_duplicates(new_day):
+    day = new_day("no-headers")
+    outdate(day)
+    day.delete_group()
+    assert day.run() == 77 and day.tool("mend", "--yes").code == 77 and day.run() == 77, day.told()
+    day.assert_each_once()
+    assert Operator(day).recover().done == ["reconcile"]
+    assert day.assert_as_announced() == ([], list(range(40, 80)))
+
+
+def test_without_marks_and_headers_the_newest_ledger_goes_on(new_day):
+    day = new_day("no-headers")
+    deliver(day, 40)
+    day.delete_group()
+    deliver(day, 10)
+    day.assert_each_once()
+
+
+@pytest.mark.parametrize("habit", ["mend", "log"])
+@pytest.mark.parametrize(("kind", "accident"), [("no-headers", "delete_group"), ("sqlite", "recreate_input")])
+def test_a_new_ledger_waits_for_a_person_if_only_a_hint_is_left_of_an_earlier_run(new_day, kind, accident, habit):
     day = new_day(kind)
     deliver(day, 10)
-    assert not day.warnings
     day.lose_ledger()
-    day.recreate_input()
-    day.must_run()
-    assert "nothing tells whether the job has run before" in day.warnings
-    assert "If retention has deleted unread input, these records are lost, too" in day.warnings
+    getattr(day, accident)()
+    day.send(4)
+    assert day.run() == 77 and day.run() == 77, day.told()
+    assert Operator(day, habit=habit).recover().done == ["restart-from-beginning"]
+    day.assert_as_announced()
 
 
-def test_it_warns_before_its_first_mark_hides_that_hint(new_day):
-    day = new_day("no-headers")
+def test_offsets_of_another_topic_are_no_hint_of_an_earlier_run(new_day):
+    day = new_day("sqlite")
     deliver(day, 10)
     day.lose_ledger()
-    day.recreate_input()
-    assert day.run(failpoint="transaction-after-commit:kill") == -9
-    assert day.warnings.count("nothing tells whether the job has run before") == 1, day.told()
+    day.topics("create_topics", topics={f"{day.name}-other": {"partitions": 1}})
+    day.service.settings["input.topics"] = f"{day.name}-other"
+    day.must_run()
 
 
 @pytest.mark.parametrize("habit", ["mend", "log"])

@@ -27,6 +27,7 @@
 #include "recover/commands/reconstruct.h"
 #include "recover/survey/outdated.h"
 
+#include "job/core/earlier_run.h"
 #include "job/core/ownership.h"
 
 #include <inttypes.h>
@@ -149,6 +150,27 @@ static bool marks_fit(const struct reconstruct *it, int64_t batch)
     return true;
 }
 
+/* Without marks and headers, the outputs' last records may be those of a newer ledger. */
+static bool count_unknown_records(struct reconstruct *it, struct err *err)
+{
+    struct survey *survey = it->survey;
+    const struct runtime runtime = runtime_borrow(survey->config, survey->ledger, survey->admin);
+    struct earlier_run run = {
+        .runtime = &runtime, .metadata = &survey->metadata, .patience = &survey->patience};
+
+    for (size_t i = 0; i < survey->partitions[SIDE_INPUTS].count; i++) {
+        run.has_marks |= it->inputs[i].mark_batch >= 0;
+    }
+    if (survey->config->provenance == PROVENANCE_HEADERS || earlier_run_check(&run, err)) {
+        return true;
+    }
+    it->must_decide = true;
+    answer_count_add(&survey->answer.duplicated, run.unknown);
+    reconstruct_warn(it, "warning: the outputs have records that this ledger doesn't know. If a "
+                         "newer ledger has sent them, they are sent again.\n");
+    return run.unknown > 0;
+}
+
 /* Transactional mode: the ledger's positions are right. Only the outputs tell how far its batch in
  * doubt was committed. */
 static bool conclude_moved(struct reconstruct *it, struct err *err)
@@ -209,7 +231,7 @@ static bool conclude_level(struct reconstruct *it, bool copy, struct err *err)
         ledger_identity(survey->ledger)->incarnation[0] != '\0' &&
         !marks_fit(it, settled_batch(it)) &&
         !(survey->in_doubt && marks_fit(it, survey->batch.number))) {
-        return conclude_moved(it, err);
+        return conclude_moved(it, err) && count_unknown_records(it, err);
     }
     it->verdict = copy ? "copy" : "right";
     it->is_right = !copy;
