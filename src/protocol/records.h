@@ -59,6 +59,7 @@ struct input_record {
     int32_t leader_epoch;            /* −1 = unknown */
     enum record_fate fate : 8;       /* small, as there are many records */
     bool key_is_text, value_is_text; /* SQL has looked, and found no zero byte in it */
+    bool key_is_excluded;            /* it equals a value that exclusion_cut has removed */
     /* 0 = key and value are the record's raw bytes; else records_raw has these, and SQL sees what
      * was made of them */
     uint32_t raw;

@@ -196,7 +196,7 @@ run_it() {
     says 'fullname TEXT, city TEXT' '{"fullName":"Ann","city":"Rome"}' 77
     [[ $complaints == *"set: output.table.rename = t.fullName:fullname" ]]
     says 'name TEXT, city TEXT' '{"data":{"name":"Ann"}}' 77
-    [[ $complaints == *"set: output.table.exclude = t.data" ]]
+    [[ $complaints == *"set: output.table.exclude = t.$.data" ]]
     says 'name TEXT, city TEXT' '{"data":null}' 0
     says 'name TEXT, city TEXT' '{"before":null,"after":{"name":"Ann"},"op":"c"}' 0
     says 'name TEXT, city TEXT' '{"name":"Ann"}' 0

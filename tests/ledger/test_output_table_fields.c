@@ -16,11 +16,12 @@ static void one_refusal_has_the_line_for_all_fields_of_the_batch(void **state)
 {
     (void)state;
     PLAY("(a)", .is_one_batch = true, .records = {WIDE}, .rows = "",
-         .refused = "ADD COLUMN 'c' TEXT. To leave them out, set: output.table.exclude = t.b, t.n, "
-                    "t.c");
+         .refused =
+             "ADD COLUMN 'c' TEXT. To leave them out, set: output.table.exclude = t.$.b, t.$.n, "
+             "t.$.c");
     PLAY("(a)", .is_one_batch = true, .settings.exclude = "b", .records = {WIDE}, .rows = "",
-         .refused = "output.table.exclude = b, t.n, t.c");
-    PLAY("(a)", .is_one_batch = true, .settings.exclude = "t.b, t.n, t.c", .records = {WIDE},
+         .refused = "output.table.exclude = b, t.$.n, t.$.c");
+    PLAY("(a)", .is_one_batch = true, .settings.exclude = "t.b, t.$.n, t.$.c", .records = {WIDE},
          .rows = "1; 3");
 }
 
@@ -67,9 +68,9 @@ static void a_long_list_is_added_to_and_never_cut_off(void **state)
     (void)state;
     memset(list, 'y', sizeof(list) - 1);
     PLAY("(a)", .settings.exclude = list, .records = {"- {'a':1,'b':2}"}, .rows = "",
-         .refused = "add to output.table.exclude: t.b");
+         .refused = "add to output.table.exclude: t.$.b");
     PLAY("(x)", .settings.exclude = list, .records = {"- {'schema':'v1','payload':{'x':1}}"},
-         .rows = "", .refused = "add to output.table.exclude: t.schema");
+         .rows = "", .refused = "add to output.table.exclude: t.$.schema");
     PLAY("(id INT PRIMARY KEY, a)", .settings.include = list, .records = {"1 {'a':1}"}, .rows = "",
          .refused = "add to output.table.include: t.id");
     snprintf(list + sizeof(list) - sizeof(", pin"), sizeof(", pin"), ", pin");
@@ -85,7 +86,7 @@ static void a_name_that_no_setting_can_have_makes_a_bad_record(void **state)
     PLAY("(a)", .records = {"- {'a':1}", "- {'a':2,'x,y':3}"}, .rows = "1",
          .refused = "a name that no setting can have");
     PLAY("(a)", .records = {"- {'a':2,'count(*)':3}"}, .rows = "",
-         .refused = "a name that no setting can have");
+         .refused = "'count(*)' has no column, and a name that no setting can have");
     PLAY("(a)", .records = {"- {'a':2,'$.b':3}"}, .rows = "",
          .refused = "a name that no setting can have");
 }
@@ -94,7 +95,7 @@ static void the_name_of_a_schema_is_a_field(void **state)
 {
     (void)state;
 #define NAMED .records = {"- {'schema':'v1','payload':{'x':1}}"}
-    PLAY("(x)", NAMED, .rows = "", .refused = "output.table.exclude = t.schema");
+    PLAY("(x)", NAMED, .rows = "", .refused = "output.table.exclude = t.$.schema");
     PLAY("(x, schema)", NAMED, .rows = "1|'v1'");
     PLAY("(x)", .settings.exclude = "t.schema", NAMED, .rows = "1");
 }

@@ -163,6 +163,10 @@ static void a_path_leads_into_a_map_of_pairs(void **state)
          .rows = "'[{'key':'u','value':{}}]'");
     PLAY("(m)", SET(exclude, "m[*].value"), .records = {"- {'m':[{'key':'e','value':1}]}"},
          .rows = "'[{'key':'e'}]'");
+    PLAY("(m)", SET(exclude, "m[*].value.e, m.u.f"),
+         .records = {"- {'m':[{'key':'u','value':{'e':1,'f':2}}]}"},
+         .rows = "'[{'key':'u','value':{}}]'");
+    PLAY("(m)", SET(exclude, "m.e"), .records = {"- {'m':'[\\t[\\'e\\',1]]'}"}, .rows = "'[]'");
 }
 
 static void a_text_that_hides_the_excluded_field_is_refused(void **state)
@@ -174,11 +178,14 @@ static void a_text_that_hides_the_excluded_field_is_refused(void **state)
     HIDES("\\f{\\'e\\':1}");
     HIDES("\\u00a0{e:1}");
     HIDES("data:{\\'E\\':1}");
-    HIDES("eyJlIjoxfQ=="); /* {"e":1} */
+    HIDES("eyJlIjoxfQ==");       /* {"e":1} */
+    HIDES("eyJl\\nIjoiPz8_In0"); /* {"e":"???"} */
 #undef HIDES
     PLAY("(u)", SET(exclude, "u.e"),
          .records = {"- {'u':'none'}", "- {'u':'data:{\\'be\\':1}'}", "- {'u':'eyJmIjoxfQ=='}"},
          .query = "SELECT count(*) FROM t", .rows = "3");
+    PLAY("(u)", SET(exclude, "u.pin"), .records = {"- {'u':'[INFO]/{id}'}", "- {'u':'[[Main]]:'}"},
+         .query = "SELECT count(*) FROM t", .rows = "2");
     PLAY("(kafka_key, a)", SET(exclude, "c"), .records = {"\f{'c':1} {'a':1}"}, .rows = "",
          .refused = "invalid JSON");
 }
@@ -189,6 +196,7 @@ static void a_path_into_bytes_stops_until_they_are_excluded(void **state)
     (void)state;
     PLAY("(a, b)", SET(exclude, "$.b.e"), BYTES, .rows = "", .refused = "= $.b.e, orders.$.b");
     PLAY("(a, b)", SET(exclude, "$.b.e, orders.$.b"), BYTES, .rows = "1|NULL");
+    PLAY("(a)", SET(exclude, "$.b.e"), SET(include, "a"), BYTES, .rows = "1");
     /* This b may be a table. */
     PLAY("(a, b)", SET(exclude, "b.e"), BYTES, .query = "SELECT a FROM t", .rows = "1");
 #undef BYTES
@@ -245,6 +253,11 @@ static void an_entry_in_another_tool_s_spelling_stops_and_names_the_right_one(vo
     MISSES("e  # GDPR", "{'e':1}", "e");
     MISSES(".u.e", "{'u':{'e':1}}", "u.e");
     MISSES("e u", "{'e':1,'u':2}", "e, u");
+    MISSES("e; u", "{'e':1,'u':2}", "e, u");
+    MISSES("$.u.e; $.e", "{'e':1,'u':{'e':2}}", "u.e, $.e");
+    MISSES("[\"e\", \"x\"]", "{'e':1}", "e");
+    MISSES("[x, e]", "{'e':1}", "e");
+    MISSES("e -- GDPR", "{'e':1}", "e");
 #undef MISSES
     PLAY("(e)", SET(exclude, "e#, e[0]"), .records = {"- {'e':1,'e#':2,'e[0]':3}"}, .rows = "1");
     PLAY("(e)", SET(exclude, "e mail"), .records = {"- {'e':1}"}, .rows = "1");
@@ -259,10 +272,10 @@ static void a_renamed_parent_of_an_excluded_field_stops(void **state)
 #define PARENT MIGRATES("{'a':1,'d':{'c':1,'p':1}}", "{'a':2,'x':{'c':1,'p':1}}")
     (void)state;
     PLAY("(a, d, x)", SET(exclude, "d.c, d.p"), PARENT, .rows = "1|'{}'|NULL",
-         .refused = "d.c, d.p, orders.x.c");
-    PLAY("(a, d, x)", SET(exclude, "d.c, d.p, orders.x.c"), PARENT, .rows = "1|'{}'|NULL",
-         .refused = "orders.x.c, orders.x.p");
-    PLAY("(a, d, x)", SET(exclude, "d.c, d.p, orders.x.c, orders.x.p"), PARENT,
+         .refused = "d.c, d.p, orders.$.x.c");
+    PLAY("(a, d, x)", SET(exclude, "d.c, d.p, orders.$.x.c"), PARENT, .rows = "1|'{}'|NULL",
+         .refused = "orders.$.x.c, orders.$.x.p");
+    PLAY("(a, d, x)", SET(exclude, "d.c, d.p, orders.$.x.c, orders.$.x.p"), PARENT,
          .rows = "1|'{}'|NULL; 2|NULL|'{}'");
 #undef PARENT
 }
@@ -293,6 +306,9 @@ static void an_excluded_field_that_swaps_names_stops(void **state)
     PLAY("(a, n)", SET(exclude, "e"), SWAPPED, .rows = "1|1", .refused = "swapped their names");
     PLAY("(a, n)", SET(exclude, "e, n"), SWAPPED, .rows = "1|NULL; 2|NULL");
     PLAY("(a, n)", SET(exclude, "e"), SET(rename, "n:n"), SWAPPED, .rows = "1|1; 2|2");
+    PLAY("(a, x, n)", SET(exclude, "e"),
+         MIGRATES("{'a':1,'x':1,'e':1,'n':1}", "{'a':2,'n':2,'e':2}"), .rows = "1|1|1",
+         .refused = "swapped their names");
 #undef SWAPPED
 }
 
@@ -320,6 +336,8 @@ static void an_excluded_field_that_may_be_renamed_stops(void **state)
     PLAY("(a, code)", SET(exclude, "pin, code"), RENAMED, .rows = "1|NULL; 3|NULL");
     PLAY("(a, code)", SET(exclude, "pin"), SET(rename, "code:code"), RENAMED,
          .rows = "1|NULL; 3|4");
+    PLAY("(a, __pin)", SET(exclude, "pin"), MIGRATES("{'a':1,'pin':2}", "{'a':3,'__pin':4}"),
+         .rows = "1|NULL", .refused = "and gained __pin");
 #undef RENAMED
 }
 

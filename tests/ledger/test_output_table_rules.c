@@ -87,7 +87,7 @@ static void a_copys_columns_get_nothing_but_fields_in_silence(void **state)
          .settings.version = (char *)"ts_ms", .records = {"1 {'op':'c','after':{'a':1},'ts_ms':7}"},
          .rows = "1|1|7");
     PLAY("(a, kafka_offset)", .records = {"- {'a':1,'kafka_offset':777}"}, .rows = "",
-         .refused = "output.table.exclude = t.kafka_offset");
+         .refused = "output.table.exclude = t.$.kafka_offset");
     PLAY("(a, kafka_offset)", .settings.exclude = "t.kafka_offset",
          .records = {"- {'a':1,'kafka_offset':777}"}, .rows = "1|10");
 }
@@ -225,6 +225,9 @@ static void a_version_in_a_text_compares_by_its_meaning(void **state)
     PLAY("(id INT PRIMARY KEY, v TEXT)", VERSION, .is_one_by_one = true,
          .records = {"1 {'v':'v8'}", "1 {'v':'v9'}", "1 {'v':'v7'}", "1 {'v':'v10'}"},
          .rows = "1|'v9'", .refused = "texts of different lengths have no order");
+    PLAY("(id INT PRIMARY KEY, v TEXT)", VERSION, .is_one_by_one = true,
+         .records = {"1 {'v':'10.4'}", "1 {'v':'10.5'}", "1 {'v':'9.75'}"}, .rows = "1|'10.5'",
+         .refused = "texts of different lengths");
     PLAY("(id INT PRIMARY KEY, v)", VERSION, .records = {"1 {'v':9}", "1 {'v':10}"},
          .rows = "1|10");
     PLAY("(id INT PRIMARY KEY, v NUMERIC)", VERSION, .records = {"1 {'v':'9.5'}", "1 {'v':'10'}"},
@@ -267,6 +270,9 @@ static void a_null_stays_null(void **state)
 static void without_a_schema_a_missing_field_clears_all_but_what_the_database_fills(void **state)
 {
     (void)state;
+    PLAY("(id INT PRIMARY KEY, a, own DEFAULT ('n' || abs(-1)), b DEFAULT 'f(x)')",
+         .before = "INSERT INTO t VALUES (1, 0, 'old', 'old')", .records = {"1 {'a':1}"},
+         .rows = "1|1|'old'|'f(x)'");
     PLAY("(id INT PRIMARY KEY, news DEFAULT 'yes', note, n DEFAULT -1, own DEFAULT (abs(-7)))",
          .records = {"1 {'news':'no','note':'x','n':1,'own':1}", "1 {}", "2 {}"},
          .rows = "1|'yes'|NULL|-1|1; 2|'yes'|NULL|-1|7");

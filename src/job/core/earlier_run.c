@@ -365,7 +365,8 @@ static bool look_count_unknown(struct look *look, struct err *err)
 }
 
 /* Without headers, a mark or a person's decision must vouch for the ledger. A job that takes
- * another group's work over expects that one's records. Positions have their own check (R7). */
+ * another group's work over expects that one's records. Positions have their own check (R7, records
+ * without our header). */
 static bool look_is_needless(const struct look *look)
 {
     const struct config *config = look->run->runtime->config;

@@ -1,6 +1,8 @@
 #include "table/row/exclusion_names.h"
 
+#include "base/count.h"
 #include "base/strbuf.h"
+#include "formats/json_writer.h"
 
 #include <strings.h>
 #include <yyjson.h>
@@ -23,26 +25,32 @@ static bool text_begins(const char *text, const char *begin)
     return strncmp(text, begin, strlen(begin)) == 0;
 }
 
-/* Without a comment, quotes and jq's first dot, and with [*] for each [] or [0]. If it has none of
- * these, its blanks become commas. The caller frees it. */
+/* Without a comment, quotes, a list's brackets and jq's first dot. With [*] for each [] or [0], and
+ * a comma for a semicolon. If it has none of these, its blanks become commas. The caller frees
+ * it. */
 static char *entry_respell(const char *entry)
 {
-    const char *hash = strchr(entry, '#');
-    const char *end = hash != NULL ? hash : entry + strlen(entry);
+    static const char *const COMMENTS[] = {"#", " --", " //", " /*"};
+    const char *end = entry + strlen(entry);
     struct buffer text = {0};
     char *result;
 
-    while (end > entry && strchr(" \t", end[-1]) != NULL) {
+    for (size_t i = 0; i < COUNT(COMMENTS); i++) {
+        const char *comment = strstr(entry, COMMENTS[i]);
+
+        end = comment != NULL && comment < end ? comment : end;
+    }
+    while (end > entry && strchr(strchr(entry + 1, '[') != NULL ? " \t;" : " \t;]", end[-1])) {
         end--;
     }
-    for (const char *at = entry + strspn(entry, "\"'`."); at < end; at++) {
+    for (const char *at = entry + strspn(entry, "[\"'`."); at < end; at++) {
         const size_t digits = strspn(at + 1, "0123456789");
 
         if (at[0] == '[' && at[1 + digits] == ']') {
             strbuf_add(&text, "[*]");
             at += 1 + digits;
         } else if (strchr("\"'`", *at) == NULL) {
-            strbuf_add(&text, "%c", *at);
+            strbuf_add(&text, "%c", *at == ';' ? ',' : *at);
         }
     }
     result = strbuf_take(&text);
@@ -65,7 +73,7 @@ static const char *path_skip_envelopes(const char *path, const struct change *ch
 
 static bool path_is_plain(const char *path)
 {
-    return path[0] != '.' && strpbrk(path, "[#\"'` ") == NULL &&
+    return path[0] != '.' && strpbrk(path, "[]#;\"'` ") == NULL &&
            path_skip_envelopes(path, NULL) == path;
 }
 
@@ -144,27 +152,36 @@ bool exclusion_check_spelling(struct field_map *map, const struct change *change
 
 /* ---- bytes ---- */
 
-bool exclusion_is_hidden(const struct field_map *map, const char *field, yyjson_val *string)
+bool exclusion_is_named(const struct field_map *map, const char *field, const char *text,
+                        bool needs_quotes)
 {
-    struct buffer bytes = {0};
-    struct bytes text = change_json_text(string);
-    const char *object;
-    bool is_hidden = false;
+    bool is_named = !needs_quotes && strstr(text, "\\u") != NULL; /* may spell any name */
 
-    if (change_json_read_base64(string, &bytes) && bytes.size > 0) {
-        *buffer_room(&bytes, 1) = '\0';
-        text = (struct bytes){.at = bytes.at, .size = (int64_t)bytes.size};
-    }
-    object = memchr(text.at, '{', (size_t)text.size);
-    for (size_t i = 0; object != NULL && i < map->paths.count; i++) {
+    for (size_t i = 0; i < map->paths.count; i++) {
         const char *rest = path_behind(map->paths.items[i], field);
         const char *name = rest != NULL && rest[0] == '.' ? strrchr(rest, '.') + 1 : "";
 
-        for (const char *at = object; name[0] != '\0' && (at = strcasestr(at + 1, name)) != NULL;) {
-            is_hidden |= at[-1] == '"' && strspn(at + strlen(name), "\\\"") > 0;
+        for (const char *at = text; name[0] != '\0' && (at = strcasestr(at + 1, name)) != NULL;) {
+            is_named |= !needs_quotes || (at[-1] == '"' && strspn(at + strlen(name), "\\\"") > 0);
         }
     }
+    return is_named;
+}
+
+bool exclusion_is_hidden(const struct field_map *map, const char *field, const char *text)
+{
+    char *letters = strbuf_replace(strbuf_replace(mem_text(text), "\r", ""), "\n", "");
+    struct buffer bytes = {0};
+    const char *object = strchr(text, '{');
+    bool is_hidden;
+
+    if (json_read_base64(&bytes, letters, strlen(letters), false) && bytes.size > 0) {
+        *buffer_room(&bytes, 1) = '\0';
+        object = memchr(bytes.at, '{', bytes.size);
+    }
+    is_hidden = object != NULL && exclusion_is_named(map, field, object, true);
     buffer_deinit(&bytes);
+    free(letters);
     return is_hidden;
 }
 
@@ -211,6 +228,7 @@ bool exclusion_check_bytes(struct field_map *map, const struct field_type *type,
 
         /* Without "$.", the first name may be that of a table. */
         ok = size == 0 || strstr(list, first) == NULL || strlist_has(&map->paths, field) ||
+             field_map_excludes(map, first + strlen("$.")) ||
              row_refuse_table(row,
                               "the excluded path %s leads into bytes, which the job can't read. To "
                               "leave them out, %s",
@@ -230,8 +248,7 @@ bool exclusion_check_bytes(struct field_map *map, const struct field_type *type,
 static bool field_is_undecided(struct field_map *map, const char *field, const char *rest)
 {
     char *path = mem_print("%s%s", field, rest);
-    const bool is_decided = text_begins(field, "__") || field_map_excludes(map, field) ||
-                            strlist_has(&map->paths, path) ||
+    const bool is_decided = field_map_excludes(map, field) || strlist_has(&map->paths, path) ||
                             mapping_lists(&map->scope, map->config->table.rename, field);
 
     free(path);
@@ -248,7 +265,7 @@ static bool row_refuse_field(struct row *row, struct field_map *map, char *doubt
         mapping_advice("rename", settings->rename, ROW_FAULT_SIZE / 5, "%s.%s:%s", topic, field,
                        field_map_column_name(map, field));
     const struct mapping_advice exclude = mapping_advice(
-        "exclude", settings->exclude, ROW_FAULT_SIZE / 5, "%s.%s%s", topic, field, rest);
+        "exclude", settings->exclude, ROW_FAULT_SIZE / 5, "%s.$.%s%s", topic, field, rest);
 
     row_refuse_table(row, "%s. If the table may have that field, %s. Otherwise %s", doubt,
                      rename.text, exclude.text);
@@ -260,7 +277,7 @@ static bool row_refuse_field(struct row *row, struct field_map *map, char *doubt
 
 /* True: the event has the source's fields in their order, and no new one. Most events end here. */
 static bool event_has_known_fields(const struct change_part *image,
-                                   const struct source_table *source)
+                                   const struct source_table *source, bool is_flat)
 {
     yyjson_obj_iter names = yyjson_obj_iter_with(image->json);
     size_t at = 0;
@@ -268,7 +285,7 @@ static bool event_has_known_fields(const struct change_part *image,
     for (yyjson_val *name; (name = yyjson_obj_iter_next(&names)) != NULL;) {
         if (at < source->count && strcmp(source->fields[at].name, change_json_name(name)) == 0) {
             at++;
-        } else if (!text_begins(change_json_name(name), "__")) {
+        } else if (!is_flat || !text_begins(change_json_name(name), "__")) {
             return false;
         }
     }
@@ -281,6 +298,7 @@ struct migration {
     const struct source_table *old;
     const char **names; /* the event's, in their order */
     size_t count;
+    bool is_flat; /* so fields that begin with __ are Debezium's own */
     bool appends; /* the source can add a column only at the end, and can't move one */
 };
 
@@ -370,6 +388,7 @@ static int migration_count_lost(const struct migration *migration, const char *r
 static bool migration_doubts(const struct migration *migration, size_t at, const char *rest)
 {
     return at < migration->count && migration_gains(migration, at) &&
+           !(migration->is_flat && text_begins(migration->names[at], "__")) &&
            field_is_undecided(migration->map, migration->names[at], rest);
 }
 
@@ -397,17 +416,41 @@ static size_t migration_find_by_place(const struct migration *migration, size_t 
     return migration->count;
 }
 
-/* The field that has changed places with the old one, if no entry decides on it; else NULL. */
+/* The field that has changed places with the old one, among those that stay. NULL: there is none,
+ * or an entry decides on it. */
 static const char *migration_find_swapped(const struct migration *migration, size_t old,
                                           const char *rest)
 {
-    const size_t at = migration_place(migration, old);
+    const struct source_table *source = migration->old;
+    size_t *order = mem_array(migration->count, sizeof(*order)); /* old indexes, in the new order */
+    const char *other = NULL;
+    size_t count = 0;
+    size_t was = 0; /* the old field's index in `order`, if nothing had moved */
 
-    return at != old && at < migration->count && old < migration->count &&
-                   at < migration->old->count && migration_place(migration, at) == old &&
-                   field_is_undecided(migration->map, migration->names[old], rest)
-               ? migration->names[old]
-               : NULL;
+    for (size_t at = 0; at < migration->count; at++) {
+        const struct source_field *field = source_table_field(source, migration->names[at]);
+
+        if (field != NULL) {
+            order[count] = (size_t)(field - source->fields);
+            was += order[count++] < old;
+        }
+    }
+    if (was < count && order[was] != old) {
+        size_t its = 0; /* the same for the field that is there now */
+
+        for (size_t i = 0; i < count; i++) {
+            its += order[i] < order[was];
+        }
+        /* A new field in the old one's place tells of a renamed column instead. */
+        const size_t at = migration_place(migration, order[was]);
+
+        if (order[its] == old &&
+            (at == 0 || source_table_field(source, migration->names[at - 1]) != NULL)) {
+            other = migration->names[at];
+        }
+    }
+    free(order);
+    return other != NULL && field_is_undecided(migration->map, other, rest) ? other : NULL;
 }
 
 static bool migration_check_path(const struct migration *migration, const char *path,
@@ -424,9 +467,8 @@ static bool migration_check_path(const struct migration *migration, const char *
         if (rest != NULL && (other = migration_find_swapped(migration, i, rest)) != NULL) {
             return row_refuse_field(
                 row, migration->map,
-                mem_print("in the topic '%s', the excluded field %s has changed "
-                          "places with %s, so the source may have swapped "
-                          "their names",
+                mem_print("in the topic '%s', the excluded field %s has changed places with %s, "
+                          "so the source may have swapped their names",
                           migration->map->scope.topic, name, other),
                 other, rest);
         }
@@ -449,12 +491,13 @@ static bool migration_check_path(const struct migration *migration, const char *
 bool exclusion_check_renames(struct field_map *map, const struct change *change,
                              const struct source_table *source, struct row *row)
 {
-    struct migration migration = {.map = map, .old = source};
+    struct migration migration = {.map = map, .old = source, .is_flat = change->event == NULL};
     const struct change_part *image = map->paths.count > 0 ? change_full_image(change) : NULL;
     const struct change_source *origin;
     bool ok = true;
 
-    if (image == NULL || source->count == 0 || event_has_known_fields(image, source)) {
+    if (image == NULL || source->count == 0 ||
+        event_has_known_fields(image, source, migration.is_flat)) {
         return true;
     }
     origin = change_source(change);

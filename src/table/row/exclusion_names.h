@@ -19,9 +19,13 @@ bool exclusion_may_misspell(const struct field_map *map, const char *field);
 MUST_CHECK bool exclusion_check_spelling(struct field_map *map, const struct change *change,
                                          struct err *err);
 
-/* `string` is no JSON, and `field` is its path. True: it has JSON in base64, or behind other text,
- * and that JSON has the last name of a path that leads into the field. */
-bool exclusion_is_hidden(const struct field_map *map, const char *field, struct yyjson_val *string);
+/* `field` is the path of a string that is no JSON, and `text` that string, which isn't empty. True:
+ * after its first letter, the text has the last name of a path that leads into the field. */
+bool exclusion_is_named(const struct field_map *map, const char *field, const char *text,
+                        bool needs_quotes);
+
+/* True: the text has that name in JSON, which follows other text, or is in base64. */
+bool exclusion_is_hidden(const struct field_map *map, const char *field, const char *text);
 
 /* `type`: the row's; may be NULL. False: a path leads into bytes, and row->fault says so. */
 bool exclusion_check_bytes(struct field_map *map, const struct field_type *type, struct row *row);

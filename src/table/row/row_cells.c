@@ -9,6 +9,7 @@
 #include "table/row/jdbc.h"
 #include "table/def/soft_delete.h"
 
+#include <ctype.h>
 #include <yyjson.h>
 
 static void row_forget_fields(struct row *row, const struct table_def *def, size_t field_count)
@@ -322,11 +323,22 @@ static bool row_builder_fill_null(struct row_builder *builder, struct cell *cell
         def->root_name, column->sql_name);
 }
 
-/* False for a default such as now() or nextval(…). Its first word decides. */
+/* False for a default such as now(), or 'INV-' || nextval(…). A type's size is no call. */
 static bool default_is_constant(const char *sql)
 {
     static const char *const WORDS[] = {"true", "false", "null", "array[", "x'"};
+    bool is_quoted = false;
 
+    for (const char *at = sql; *at != '\0'; at++) {
+        const size_t digits = at[0] == '(' ? strspn(at + 1, "0123456789, ") : 0;
+        const bool is_call = at > sql && at[0] == '(' && isalnum((unsigned char)at[-1]) &&
+                             (digits == 0 || at[1 + digits] != ')');
+
+        is_quoted ^= at[0] == '\'';
+        if (!is_quoted && (is_call || strncasecmp(at, "current_", strlen("current_")) == 0)) {
+            return false;
+        }
+    }
     sql += strspn(sql, "( ");
     for (size_t i = 0; i < COUNT(WORDS); i++) {
         if (strncasecmp(sql, WORDS[i], strlen(WORDS[i])) == 0) {

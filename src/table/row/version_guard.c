@@ -17,7 +17,9 @@ static char *version_guard_not_lower(const struct column *column, const char *va
 
 /* ---- versions that may be texts ---- */
 
-#define TWO_LENGTHS "output.table.version: texts of different lengths have no order. The row has "
+#define TWO_LENGTHS                                                                                \
+    "output.table.version: texts of different lengths have no order, nor have such parts between " \
+    "dots. The row has "
 #define ISO_PATTERN                                                                                \
     "^[0-9]{4}-[0-9]{2}-[0-9]{2}[T ][0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]+)?(Z|[+-][0-9:]{2,5})?$"
 
@@ -70,9 +72,25 @@ static void version_sql_deinit(struct version_sql *sql)
     free(sql->time);
 }
 
+/* SQL for the text with 0 for each digit. The caller frees it. */
+static char *version_sql_pattern(const char *text)
+{
+    struct buffer sql = {0};
+
+    for (int digit = 1; digit <= 9; digit++) {
+        strbuf_add(&sql, "replace(");
+    }
+    strbuf_add(&sql, "%s", text);
+    for (int digit = 1; digit <= 9; digit++) {
+        strbuf_add(&sql, ", '%d', '0')", digit);
+    }
+    return strbuf_take(&sql);
+}
+
 /* Compares the record's version with the row's: `op` is > or >=. NULL in SQL if the row has none.
- * Digits compare as numbers, and ISO times as times. Other texts need one length. Plain SQL can't
- * raise an error, so a call that fails and repeats its argument refuses the record. */
+ * Digits compare as numbers, and ISO times as times. Other texts need one length, and so does each
+ * part of one such as 10.5. Plain SQL can't raise an error, so a call that fails and repeats its
+ * argument refuses the record. */
 static char *version_guard_compare(const struct version_guard *guard, const char *values,
                                    const char *op)
 {
@@ -81,6 +99,7 @@ static char *version_guard_compare(const struct version_guard *guard, const char
     struct version_sql new;
     struct version_sql old;
     struct buffer all = {0};
+    char *patterns[2];
 
     if (!guard->is_ledger &&
         (column->is_list || (column->kind != COLUMN_TEXT && column->kind != COLUMN_JSON))) {
@@ -94,8 +113,15 @@ static char *version_guard_compare(const struct version_guard *guard, const char
                new.digits, op, old.digits);
     strbuf_add(&all, " WHEN %s AND %s THEN %s %s %s", new.is_time, old.is_time, new.time, op,
                old.time);
-    strbuf_add(&all, " WHEN length(%s) = length(%s) THEN %s %s %s", new.text, old.text, new.text,
-               op, old.text);
+    patterns[0] = version_sql_pattern(new.text);
+    patterns[1] = version_sql_pattern(old.text);
+    strbuf_add(&all,
+               " WHEN length(%s) = length(%s) AND (ltrim(%s || %s, '0123456789.') <> '' OR %s = %s)"
+               " THEN %s %s %s",
+               new.text, old.text, new.text, old.text, patterns[0], patterns[1], new.text, op,
+               old.text);
+    free(patterns[0]);
+    free(patterns[1]);
     strbuf_add(&all,
                guard->is_ledger ? " ELSE json_type('0', '" TWO_LENGTHS
                                   "' || length(%s) || ' characters') END"

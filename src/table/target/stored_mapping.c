@@ -448,6 +448,28 @@ static bool stored_check_exclusion(const struct config *config, const char *name
     return ok;
 }
 
+/* Each paused topic prints the old list with its own entries. Pasting a second such line over the
+ * first one would let the first topic's fields in. */
+static bool stored_check_pasted(const char *list, const char *stored, struct err *err)
+{
+    char *old = stored_value(stored, "output.table.exclude = ");
+    char *added = config_mapping_lost_entry(list, old);
+    char *lost = config_mapping_lost_entry(old, list);
+    const bool ok =
+        added == NULL || lost == NULL || strstr(added, ".$.") == NULL ||
+        strstr(lost, ".$.") == NULL ||
+        err_set(
+            err, ERR_SETTINGS, 0,
+            "output.table.exclude has gained %.100s, and lost %.100s, as after pasting one "
+            "line over another. To remove an entry, do that in a start of its own. Otherwise %s",
+            added, lost, mapping_advice("exclude", list, ERR_TEXT_MAX / 2, "%s", lost).text);
+
+    free(lost);
+    free(added);
+    free(old);
+    return ok;
+}
+
 bool stored_mapping_check_moves(const struct targets *targets, const char *stored,
                                 const struct table_catalog *catalog, struct err *err)
 {
@@ -477,7 +499,8 @@ bool stored_mapping_check_moves(const struct targets *targets, const char *store
                           .had_string_keys = strstr(stored, STRING_KEYS) != NULL,
                           .targets = targets,
                           .old_targets = old_targets};
-    bool ok = stored_check_exclusion(moves.now, "output.table.exclude", moves.now->table.exclude,
+    bool ok = stored_check_pasted(moves.now->table.exclude, stored, err) &&
+              stored_check_exclusion(moves.now, "output.table.exclude", moves.now->table.exclude,
                                      stored, err) &&
               stored_check_exclusion(moves.now, "output.table.include", moves.now->table.include,
                                      stored, err);

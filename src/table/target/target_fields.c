@@ -43,12 +43,14 @@ static bool table_takes_member(const struct table_def *def, const struct table_s
            change_envelope_member(change, name) != NULL;
 }
 
-/* TABLE.FIELD; the caller frees it. */
+/* An entry for that setting; the caller frees it. In `exclude`, TABLE.FIELD would also drop FIELD
+ * inside a field that is named like the table. So it gets TABLE.$.FIELD, if a path can name it. */
 static char *entry_of_field(const struct targets *targets, const struct change *change,
-                            const char *field)
+                            const char *setting, const char *field)
 {
+    const bool is_path = strcmp(setting, "exclude") == 0 && strpbrk(field, "[]\".") == NULL;
     char *table = mapping_topic_table(targets->config, change->topic);
-    char *entry = mem_print("%s.%s", table, field);
+    char *entry = mem_print("%s.%s%s", table, is_path ? "$." : "", field);
 
     free(table);
     return entry;
@@ -59,7 +61,7 @@ static struct mapping_advice advice_of_field(const struct targets *targets,
                                              const struct change *change, const char *name,
                                              const char *list, const char *field)
 {
-    char *entry = entry_of_field(targets, change, field);
+    char *entry = entry_of_field(targets, change, name, field);
     const struct mapping_advice line = mapping_advice(name, list, ROW_FAULT_SIZE / 4, "%s", entry);
 
     free(entry);
@@ -126,21 +128,21 @@ static void target_note_field(const struct targets *targets, struct target *targ
     const char *column = field_map_column_name(target->def->map, field);
     const struct column *alike = table_def_column_alike(target->def, column);
     const bool has_twin = alike != NULL;
-    char *entry = entry_of_field(targets, change, field);
+    char *entry = entry_of_field(targets, change, "rename", field);
 
     strlist_add(&fields->names, mem_text(field));
     if (meant != NULL) {
         strlist_add(&fields->renames, mem_print("%s:%s", entry, meant->name));
     } else if (has_twin && target->def->dialect->ignores_case) {
         /* Without an entry of its own, the other field would count as misspelt. */
-        char *twin = entry_of_field(targets, change, alike->name);
+        char *twin = entry_of_field(targets, change, "rename", alike->name);
 
         strlist_add_once(&fields->renames, mem_print("%s:%s", twin, alike->name));
         strlist_add(&fields->renames,
                     mem_print("%s:%s_%zu", entry, field, fields->names.count + 1));
         free(twin);
     } else {
-        strlist_add(&fields->excludes, mem_text(entry));
+        strlist_add(&fields->excludes, entry_of_field(targets, change, "exclude", field));
         fields->has_impossible |= !field_map_may_add(target->def, name);
         fields->has_twin |= has_twin;
     }
@@ -217,10 +219,14 @@ bool target_fields_note(const struct targets *targets, struct target *target, st
             continue;
         }
         if (!name_fits_entry(name)) {
-            return row_refuse(
-                row, "value",
-                "a field has no column, and a name that no setting can have. A column "
-                "kafka_value keeps all fields");
+            char *shown = change_json_write(name, NULL); /* with escapes */
+
+            row_refuse(row, "value",
+                       "the field %.*s has no column, and a name that no setting can have. A "
+                       "column kafka_value keeps all fields",
+                       (int)text_valid(shown, strnlen(shown, NAME_BYTES_MAX)), shown);
+            free(shown);
+            return false;
         }
         /* A null loses nothing. But the line names its field, since a value may follow. */
         if (!is_null && fields->topic == NULL) {

@@ -109,8 +109,8 @@ static const char *doubt_offset(const struct cell_reading *reading, struct bytes
         return NULL;
     }
     if (!logical_type_put_utc(text, &reading->cell->room)) {
-        return "the column has no time zone, and the value's offset isn't in ISO 8601. Make the "
-               "column a timestamptz";
+        return "the column has no time zone, and the value with its offset isn't in RFC 3339. Make "
+               "the column a timestamptz";
     }
     if (reading->is_given ||
         !(reading->in_key ||
@@ -136,6 +136,46 @@ static const char *doubt_time_text(const struct cell_reading *reading, struct by
     return doubt == NULL && kind == COLUMN_TIMESTAMP ? doubt_offset(reading, text) : doubt;
 }
 
+/* The kind of a range's bounds; COLUMN_OTHER = the column is no range of times. */
+static enum column_kind column_bound_kind(const struct column *column)
+{
+    if (column->kind != COLUMN_OTHER || strstr(column->type, "range") == NULL) {
+        return COLUMN_OTHER;
+    }
+    if (column_type_begins(column, "tstzrange") || column_type_begins(column, "tstzmultirange")) {
+        return COLUMN_INSTANT;
+    }
+    if (column_type_begins(column, "tsrange") || column_type_begins(column, "tsmultirange")) {
+        return COLUMN_TIMESTAMP;
+    }
+    return column_type_begins(column, "daterange") || column_type_begins(column, "datemultirange")
+               ? COLUMN_DATE
+               : COLUMN_OTHER;
+}
+
+/* A range or an array in PostgreSQL's own syntax. The job converts none of the times inside. */
+static const char *doubt_times_inside(const struct cell_reading *reading, enum column_kind kind,
+                                      const char *at)
+{
+    static const char AROUND[] = "[](){},\"\\";
+    const char *fault = NULL;
+
+    for (size_t size; fault == NULL && *(at += strspn(at, AROUND)) != '\0'; at += size) {
+        char *time = mem_print("%.*s", (int)(size = strcspn(at, AROUND)), at);
+        const struct bytes text = {.at = time, .size = (int64_t)size};
+        const char *offset = logical_type_find_offset(text);
+
+        fault = coerce_doubt_time(reading->rules->def, reading->rules->settings, kind, text);
+        if (fault == NULL && offset != NULL &&
+            (kind == COLUMN_TIMESTAMP || (kind == COLUMN_INSTANT && isalpha(offset[-1] & 0xff)))) {
+            fault = "PostgreSQL would drop or reverse the offset of a time inside it. Send that "
+                    "time in UTC";
+        }
+        free(time);
+    }
+    return fault;
+}
+
 /* ---- a value that PostgreSQL parses ---- */
 
 /* `kind`: of the value's type. */
@@ -154,7 +194,13 @@ static const char *doubt_value(const struct cell_reading *reading, enum field_ki
     if (value.at == NULL) {
         return fault;
     }
+    if (column_bound_kind(column) != COLUMN_OTHER && is_text) {
+        return doubt_times_inside(reading, column_bound_kind(column), value.at);
+    }
     if (column->kind >= COLUMN_DATE && column->kind <= COLUMN_INTERVAL) {
+        if (column->is_list && value.at[0] == '{') {
+            return doubt_times_inside(reading, column->kind, value.at);
+        }
         if (kind < FIELD_DATE && coerce_lacks_unit(column->kind, value, is_text)) {
             return doubt_unit(reading, value);
         }
@@ -262,6 +308,13 @@ const char *cell_doubt_field(const struct cell_reading *reading, const struct fi
     }
     if (fault == NULL && asks_for_type && reading->rules->change->is_debezium) {
         fault = doubt_encoding(reading, type_of_items(own));
+    }
+    if (reading->is_given && type != NULL && type->kind == FIELD_DATE &&
+        yyjson_is_raw(reading->field.json) &&
+        strspn(yyjson_get_raw(reading->field.json), DIGITS) == strlen("20261224")) {
+        return doubt_ask_for_type(
+            reading, "its type is days since 1970, but it looks like 20261224. For that form, set",
+            "string");
     }
     if (fault == NULL && !reading->rules->def->dialect->is_ledger) {
         fault = doubt_value(reading, type == NULL ? FIELD_ANY : type->kind, reading->field.json);

@@ -259,11 +259,14 @@ static struct bytes convert_time(const struct coercion *coercion, struct buffer 
     if (kind == COLUMN_TIME || kind == COLUMN_INTERVAL) {
         return value;
     }
-    if (logical_type_put_signed_year(value, room) ||
-        (kind == COLUMN_TIMESTAMP && logical_type_find_offset(value) != NULL &&
-         !coerce_keeps_clock(coercion->def, settings, coercion->column) &&
-         logical_type_put_utc(value, room))) {
+    if (logical_type_put_signed_year(value, room)) {
         return room_bytes(room);
+    }
+    if (kind == COLUMN_TIMESTAMP && logical_type_find_offset(value) != NULL &&
+        !coerce_keeps_clock(coercion->def, settings, coercion->column)) {
+        return logical_type_put_utc(value, room)
+                   ? room_bytes(room)
+                   : (struct bytes){.at = LOST_ZONE, .size = sizeof(LOST_ZONE) - 1};
     }
     if (kind == COLUMN_DATE || !rows_looks_like_number(number) ||
         memchr(number.at, '.', (size_t)number.size) != NULL ||

@@ -88,6 +88,9 @@ const char *logical_type_find_offset(struct bytes text)
     const char *end = text.at + text.size;
     const char *sign = memchr(text.at, ':', (size_t)text.size);
 
+    if (text.size > 8 && text.at[8] == 'T' && isdigit((unsigned char)text.at[7])) {
+        sign = text.at + 8; /* ISO 8601 without separators: 20261224T134500+0200 */
+    }
     while (sign != NULL && sign < end && *sign != '+' && *sign != '-') {
         sign++;
     }

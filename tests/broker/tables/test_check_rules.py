@@ -78,7 +78,7 @@ def test_the_fields_of_all_tables_share_one_line(line):
     send(b, 1, y=1, z=1)
     before = line.ledger("SELECT * FROM oncesink_state"), line.ledger("SELECT * FROM oncesink_event")
     said = check(line, code=77)
-    assert settings(said) == ["output.table.exclude = pin, a.x, b.y, b.z"] and "hush" not in said
+    assert settings(said) == ["output.table.exclude = pin, a.$.x, b.$.y, b.$.z"] and "hush" not in said
     assert before == (line.ledger("SELECT * FROM oncesink_state"), line.ledger("SELECT * FROM oncesink_event"))
     line.flags[-1] = f"-X{settings(said)[0]}"
     assert_needs_nothing(line)
@@ -86,7 +86,7 @@ def test_the_fields_of_all_tables_share_one_line(line):
     assert_needs_nothing(line)
 
     del line.flags[-1]
-    assert settings(check(line, code=77)) == ["output.table.exclude = pin, a.x, b.y, b.z"]
+    assert settings(check(line, code=77)) == ["output.table.exclude = pin, a.$.x, b.$.y, b.$.z"]
 
 
 @IN_POSTGRES
@@ -97,7 +97,7 @@ def test_no_value_with_two_readings_hides_another(line, policy):
     line.execute(f"CREATE TABLE t (id int PRIMARY KEY, day date, {', '.join(f'{each} timestamptz' for each in many)})")
     send(line, 1, day="04.03.2026", note="n", **dict.fromkeys(many, 1_800_000_000))
     said = check(line, code=77)
-    assert sorted(settings(said)) == ["output.table.exclude = t.note",
+    assert sorted(settings(said)) == ["output.table.exclude = t.$.note",
                                       "output.table.types = " + ", ".join(f"{line.name}.{each}:unix-seconds" for each in many)]
     options, = re.findall(r"^options=.*", said, re.M)
     line.flags += [f"-Xoutput.database={line.database.address}?{options}", *(f"-X{each}" for each in settings(said))]

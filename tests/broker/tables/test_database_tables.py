@@ -271,14 +271,14 @@ def test_a_full_table_gets_no_more_columns(new_copy_job, database):
     case = new_copy_job({"public.t": 1}, **{"output.create.columns": "true"})
     produce(case, {"db.public.t": [(None, {"c1": True, "last": 1, "more": 2})]})
     case.until_end(77)
-    assert "output.table.exclude = public.t.more" in case.service.log()
+    assert "output.table.exclude = public.t.$.more" in case.service.log()
     case.service.settings["output.table.exclude"] = "public.t.more"
     case.until_end()
     assert database.rows("SELECT last FROM t") == [(1,)]
 
 
-@pytest.mark.parametrize("fields, line", [({"shopId": 2}, "rename = public.t.shopId:shopid"), ({"b": 2}, "exclude = public.t.b"),
-                                          ({"xmin": 2, "oncesink_deletes": 3}, "exclude = public.t.xmin, public.t.oncesink_deletes")])
+@pytest.mark.parametrize("fields, line", [({"shopId": 2}, "rename = public.t.shopId:shopid"), ({"b": 2}, "exclude = public.t.$.b"),
+                                          ({"xmin": 2, "oncesink_deletes": 3}, "exclude = public.t.$.xmin, public.t.$.oncesink_deletes")])
 def test_a_field_without_a_column_stops_for_one_line(new_copy_job, database, fields, line):
     database.run("CREATE TABLE t (a int, shopid int)")
     case = new_copy_job({"public.t": 1}, **{"on.bad.record": "set-aside"})

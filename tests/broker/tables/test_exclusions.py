@@ -208,6 +208,26 @@ def test_a_dead_letter_lacks_the_default_of_an_excluded_field(new_case):
     assert job.leaks() == set() and re.findall('"default":"(.*?)"', job.case.read("error")[0][1]) == ["kept"] * 2
 
 
+def test_a_dead_letter_lacks_the_source_s_statement_and_a_key_that_equals_a_nested_value(new_case):
+    job = Job(new_case, None, "ledger", **{"output.table.exclude": LISTS["exclude"]})
+    job.feed(("1", event(1, "five") | {"source": {"connector": "mysql", "query": f"UPDATE t SET card = '{MARKER}'"}}),
+             (MARKER, {"cents": "five", "buyer": row(0, 0)["buyer"]}))
+    job.case.until_end()
+    assert job.leaks() == set() and len(job.case.read("error")) == 2
+
+
+def test_a_pasted_line_drops_no_nested_field_and_no_earlier_line(new_case):
+    job = Job(new_case, None, "ledger", columns="id int PRIMARY KEY, t text")
+    job.feed(("1", {"card": MARKER, "t": {"card": "kept"}}))
+    assert job.service.run("--until-end") == 77
+    line = re.search(r"output.table.exclude = (.*)", job.service.log())[1]
+    job.service.settings["output.table.exclude"] = line
+    job.case.until_end()
+    assert job.rows("SELECT t FROM t") == [('{"card":"kept"}',)]
+    job.service.settings["output.table.exclude"] = "t.$.note"
+    assert job.service.run("--until-end") == 78 and f"set: output.table.exclude = t.$.note, {line}" in job.service.log()
+
+
 SALES = Table(cents=INT, card=TEXT)
 
 

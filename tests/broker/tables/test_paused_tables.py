@@ -230,6 +230,19 @@ def test_a_zone_arrives_with_its_meaning_or_its_record_is_bad(new_copy, database
     assert len(case.read("error")) == len(bad)
 
 
+def test_a_time_in_a_range_an_array_or_without_separators_is_right_or_bad(new_copy, database):
+    right = {"days": "[2026-03-04,2026-04-01)", "list": "{2026-03-04}", "plain": '["2026-03-04 08:00:00",)'}
+    bad = [{"days": "[04.03.2026,)"}, {"list": "{04.03.2026}"}, {"plain": "[2026-03-04T10:00:00+02:00,)"},
+           {"zoned": '["2026-03-04 10:00 GMT+2",)'}, {"at": "20260304T100000+0200"}, {"day": 20260304}]
+    database.run("CREATE TABLE t (days daterange, list date[], plain tsrange, zoned tstzrange, at timestamp, day date)")
+    case = new_copy("t", **{"on.bad.record": "set-aside", "output.table.types": "day:date"})
+    case.feed(*[(None, each) for each in [right | {"zoned": "[2026-03-04T10:00:00+02:00,)"}, *bad]], topic="t")
+    case.until_end()
+    assert database.rows("SELECT days::text, list::text, plain::text, lower(zoned) = '2026-03-04 08:00Z' AS same FROM t") == [
+        (right["days"], right["list"], right["plain"], True)]
+    assert len(case.read("error")) == len(bad)
+
+
 # ── a batch that is taken back ──
 
 def test_a_refused_topic_can_be_excluded(new_copy, database):
