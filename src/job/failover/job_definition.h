@@ -19,7 +19,7 @@ enum { JOB_DEFINITION_REPLACED = -1 };
 struct job_definition {
     char *text;      /* has hashes of the files' contents; NULL = it wasn't read */
     uint64_t digest; /* of `text`; never 0 */
-    int64_t since;   /* the topic had so many commits when this process first looked */
+    int64_t since;   /* the topic had so many commits at the first look with this definition */
 
     /* A ledger that has stored no definition knows only the last start's settings. */
     char *by_settings;    /* our definition in that form */

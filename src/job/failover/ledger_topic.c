@@ -270,6 +270,11 @@ bool ledger_topic_keep_first(const struct ledger_topic *it, struct ledger *ledge
     return it == NULL || job_definition_keep_first(&it->definition, ledger, err);
 }
 
+bool ledger_topic_has_new_definition(const struct ledger_topic *it)
+{
+    return it != NULL && it->digest != it->definition.digest;
+}
+
 bool ledger_topic_define(struct ledger_topic *it, struct ledger *ledger, struct err *err)
 {
     bool is_synced;

@@ -59,6 +59,9 @@ MUST_CHECK bool ledger_topic_follow(struct ledger_topic *it, struct ledger *ledg
 MUST_CHECK bool ledger_topic_keep_first(const struct ledger_topic *it, struct ledger *ledger,
                                         struct err *err);
 
+/* ledger_topic_define will store another definition than the ledger has. Accepts NULL. */
+bool ledger_topic_has_new_definition(const struct ledger_topic *it);
+
 /* The start has succeeded, and no SQL has run over a batch: this process's definition becomes the
  * job's. So a start that fails replaces no standby. Accepts NULL. */
 MUST_CHECK bool ledger_topic_define(struct ledger_topic *it, struct ledger *ledger,

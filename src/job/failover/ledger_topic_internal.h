@@ -58,6 +58,7 @@ struct ledger_topic {
     struct job_definition definition; /* zero in the recovery tool */
     uint64_t digest;                  /* of the ledger's definition, for each head */
     uint64_t first_key, judged_key;   /* admit_key of two heads; 0 = none yet */
+    bool is_look_stored;              /* by admit_store_first_look */
     struct err obstacle;              /* why this process may not run the job; ERR_NONE = it may */
 
     struct membership *membership;
@@ -134,6 +135,10 @@ void topic_await_disk(const struct ledger_topic *it);
 /* Sets or clears it->obstacle. Fails if waiting can't help. */
 MUST_CHECK bool admit_check(struct ledger_topic *it, const struct topic_look *look,
                             struct err *err);
+
+/* This process waits. Later starts with its definition on this disk count as waiting since this
+ * process's first look at the topic. Does nothing if that look found the definition current. */
+MUST_CHECK bool admit_store_first_look(struct ledger_topic *it, struct err *err);
 
 /* K17, the first ledger. ERR_DECISION: the job begins with another one. */
 MUST_CHECK bool admit_check_first(const struct ledger_topic *it, const struct topic_look *look,

@@ -3,14 +3,28 @@
  * K16, the job's definition. The head has the digest of the current definition, so a process with
  * that digest reads nothing more. Any other process judges itself by the ledger, once for each
  * current definition. If it must restore a copy for that, it compiles its SQL there, too.
+ * A standby with another definition stores its first look at the topic in the file LEDGER.standby,
+ * as "DIGEST KEY SINCE". Otherwise a restart would make its definition the newest one.
  *
  * K17, the first ledger. A topic without a head may name the ledger that --init has made. */
 #include "job/failover/ledger_topic_internal.h"
 
+#include "base/mem.h"
 #include "job/stage/pipeline.h"
 #include "ledger/ledger_scratch.h"
 
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
+
+#define FIRST_LOOK_FILE "%s.standby"
+
+enum { FIRST_LOOK_SIZE = 64 };
 
 bool admit_check_first(const struct ledger_topic *it, const struct topic_look *look,
                        struct err *err)
@@ -49,6 +63,59 @@ static uint64_t admit_key(const struct ledger_head *head)
                              : bytes_fnv(1, (struct bytes){head->timeline.id, UUID_SIZE});
 }
 
+/* Sets the definition's `since`, and returns the admit_key of the first look. That is the look at
+ * `head`, unless a standby with this definition has stored an earlier one. */
+static uint64_t admit_load_first_look(const char *ledger_path, const struct ledger_head *head,
+                                      struct job_definition *definition)
+{
+    char *path = mem_print(FIRST_LOOK_FILE, ledger_path);
+    FILE *file = fopen(path, "re");
+    char line[FIRST_LOOK_SIZE];
+    char *rest;
+    uint64_t key = admit_key(head);
+
+    definition->since = head->timeline.commits;
+    if (file != NULL) {
+        if (fgets(line, sizeof(line), file) != NULL && strchr(line, '\n') != NULL &&
+            strtoull(line, &rest, 16) == definition->digest) {
+            key = strtoull(rest, &rest, 16);
+            definition->since = strtoll(rest, NULL, 10);
+        }
+        fclose(file);
+    }
+    free(path);
+    return key;
+}
+
+/* The file isn't truncated, so a kill never erases a line that is written again. */
+bool admit_store_first_look(struct ledger_topic *it, struct err *err)
+{
+    if (it->is_look_stored || it->first_key == it->definition.digest) {
+        return true;
+    }
+    char *path = mem_print(FIRST_LOOK_FILE, it->file.path);
+    char *folder_path = mem_text(path);
+    const int folder = open(dirname(folder_path), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const int fd = folder < 0 ? -1 : open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0640);
+
+    it->is_look_stored =
+        (fd >= 0 &&
+         dprintf(fd, "%016" PRIx64 " %016" PRIx64 " %" PRId64 "\n", it->definition.digest,
+                 it->first_key, it->definition.since) > 0 &&
+         fsync(fd) == 0 && fsync(folder) == 0) ||
+        err_set(err, errno == ENOSPC || errno == EDQUOT ? ERR_LEDGER_FULL : ERR_LEDGER, errno,
+                "cannot write %s: %s", path, strerror(errno));
+    if (fd >= 0) {
+        close(fd);
+    }
+    if (folder >= 0) {
+        close(folder);
+    }
+    free(folder_path);
+    free(path);
+    return it->is_look_stored;
+}
+
 static bool admit_judge(struct ledger_topic *it, const struct topic_look *look, struct err *err)
 {
     const struct ledger_head *head = &look->tail.head;
@@ -83,8 +150,7 @@ bool admit_check(struct ledger_topic *it, const struct topic_look *look, struct 
         return false;
     }
     if (it->first_key == 0) {
-        it->first_key = admit_key(head);
-        it->definition.since = head->timeline.commits;
+        it->first_key = admit_load_first_look(it->file.path, head, &it->definition);
     }
     /* A topic that is lost doesn't make a replaced definition current again. */
     if (admit_key(head) == it->judged_key || (is_replaced && head->timeline.id[0] == '\0')) {
@@ -98,7 +164,7 @@ bool admit_check(struct ledger_topic *it, const struct topic_look *look, struct 
     }
     if (err->kind == ERR_SETTINGS && err->cause == JOB_DEFINITION_REPLACED) {
         it->obstacle = *err;
-        return true;
+        return admit_store_first_look(it, err);
     }
     return false;
 }
@@ -106,9 +172,14 @@ bool admit_check(struct ledger_topic *it, const struct topic_look *look, struct 
 bool ledger_view_judge(const struct config *config, const struct ledger_view *view, struct err *err)
 {
     struct job_definition definition;
-    const bool ok = job_definition_read(config, &definition, err) &&
-                    job_definition_judge(&definition, config, view->path, false, err);
+    bool ok = job_definition_read(config, &definition, err);
 
+    if (ok) {
+        const uint64_t key = admit_load_first_look(config->ledger_path, &view->head, &definition);
+        const bool has_waited = view->head.timeline.id[0] != '\0' && admit_key(&view->head) != key;
+
+        ok = job_definition_judge(&definition, config, view->path, has_waited, err);
+    }
     job_definition_deinit(&definition);
     return ok;
 }

@@ -184,6 +184,9 @@ bool standby_await_turn(struct ledger_topic *it, bool waits, bool *is_due_out, s
         const bool is_inside = membership_is_there(it->membership);
         struct pollfd fd = {.fd = membership_fd(it->membership), .events = POLLIN};
 
+        if (waits && is_inside && !it->is_chosen && !admit_store_first_look(it, err)) {
+            return false;
+        }
         *is_due_out = !it->is_chosen;
         if (it->is_chosen || (waits && is_inside && now_ms >= end_ms)) {
             it->is_standby = !it->is_chosen;

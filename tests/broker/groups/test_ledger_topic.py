@@ -309,6 +309,47 @@ def test_of_waiting_standbys_only_one_that_came_after_the_current_definition_tak
     assert [token[:5] for _, token in machines.delivered()[-40:]] == ["curre"] * 20 + ["later"] * 20
 
 
+def test_a_restart_does_not_make_a_waiting_definition_new(machines):
+    """It is down while the current definition begins, so it hasn't even seen a refusal."""
+    first = machines.new().start()
+    machines.await_delivered(first)
+    waiting = machines.with_sql(marking("waiting"))
+    waiting.start(ready=False).await_log("standby: ")
+    waiting.stop()
+    first.stop()
+    machines.deliver(machines.with_sql(marking("current")))
+    for _ in range(2):
+        refused(waiting, 78, REPLACED)
+    assert REPLACED in ask(waiting, "--check=brokers").text
+    waiting.settings["job.revision"] = printed_revision(waiting)
+    machines.deliver(waiting)
+
+
+def test_a_restarted_standby_still_brings_its_new_definition(machines):
+    first = machines.new().start()
+    machines.await_delivered(first)
+    waiting = machines.with_sql(marking("new"))
+    waiting.start(ready=False).await_log("standby: ")
+    waiting.stop()
+    first.stop()
+    assert "definition is replaced" in machines.deliver(waiting).log()
+
+
+@pytest.mark.parametrize("mode", ["transactional", "idempotent"])
+def test_replaced_sql_stays_replaced_if_the_topic_is_lost_before_the_next_batch(machines, mode):
+    machines.settings.update({"delivery.mode": mode, "output.topic": None})
+    old = machines.deliver(machines.with_sql(TABLE))
+    new = machines.with_sql(TABLE.replace("hex(", "'new' || hex("))
+    machines.send()
+    assert new.run("--until-end", failpoint="stage-before-commit:kill") == -9 and "definition is replaced" in new.log(), new.log()
+    machines.deleted()
+    for machine in old, machines.with_sql(TABLE):
+        refused(machine, 77, "start the machine that ran the job last")
+    machines.deliver(new)
+    refused(old, 78, REPLACED)
+    assert query(new, "SELECT count(*), sum(token LIKE 'new%') FROM tickets") == [(60, 40)]
+
+
 def test_a_start_that_fails_replaces_nothing(machines):
     machine = machines.deliver(machines.new())
     failing = machines.with_sql(marking("new"))
