@@ -266,6 +266,24 @@ static bool finish_recovered(struct job *job, struct err *err)
     return reader_reopen(&job->reader, err) && change_keeper(job, err);
 }
 
+/* K16, the job's definition. No ledger with only the former definition knows this start. So the
+ * start's mark refuses those ledgers, even if ledger.topic is lost. */
+static bool mark_new_definition(struct job *job, struct err *err)
+{
+    if (!ledger_topic_has_new_definition(job->ledger_topic)) {
+        return true;
+    }
+    if (job->topics.keeper->marks_later) {
+        return group_mark_write_first(&job->mark, err);
+    }
+    while (job->mark.written_ms == 0) {
+        if (!job->topics.keeper->idle(&job->recovery, err)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool begin_ticks(struct job *job, struct err *err)
 {
     struct runtime *runtime = &job->runtime;
@@ -282,7 +300,8 @@ static bool begin_ticks(struct job *job, struct err *err)
             return false;
         }
     }
-    if (!ledger_topic_define(job->ledger_topic, runtime->ledger, err)) {
+    if (!mark_new_definition(job, err) ||
+        !ledger_topic_define(job->ledger_topic, runtime->ledger, err)) {
         return false;
     }
     if (!job->planner.until_end) {
