@@ -77,7 +77,7 @@ static void a_long_list_is_added_to_and_never_cut_off(void **state)
     PLAY("(a, code)", .settings.exclude = list, .is_one_by_one = true, .rows = "1|NULL",
          .records = {"- {'op':'c','after':{'a':1,'pin':2},'source':{'connector':'postgresql'}}",
                      "- {'op':'c','after':{'a':3,'code':4},'source':{'connector':'postgresql'}}"},
-         .refused = "add to output.table.exclude: orders.code");
+         .refused = "add to output.table.exclude: orders.$.code");
 }
 
 static void a_name_that_no_setting_can_have_makes_a_bad_record(void **state)

@@ -309,6 +309,11 @@ static void an_excluded_field_that_swaps_names_stops(void **state)
     PLAY("(a, x, n)", SET(exclude, "e"),
          MIGRATES("{'a':1,'x':1,'e':1,'n':1}", "{'a':2,'n':2,'e':2}"), .rows = "1|1|1",
          .refused = "swapped their names");
+    PLAY("(a, x, n)", SET(exclude, "e"), .is_one_by_one = true,
+         .records =
+             {"- {'op':'c','after':{'a':1,'e':1,'n':1},'source':{'connector':'mysql'}}",
+              "- {'op':'c','after':{'a':2,'x':2,'n':2,'e':2},'source':{'connector':'mysql'}}"},
+         .rows = "1|NULL|1", .refused = "swapped their names");
 #undef SWAPPED
 }
 

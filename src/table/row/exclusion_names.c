@@ -441,13 +441,13 @@ static const char *migration_find_swapped(const struct migration *migration, siz
         for (size_t i = 0; i < count; i++) {
             its += order[i] < order[was];
         }
-        /* A new field in the old one's place tells of a renamed column instead. */
         const size_t at = migration_place(migration, order[was]);
+        const char *before = at > 0 ? migration->names[at - 1] : NULL;
+        /* A new field in the old one's place, which migration_loses takes for its new name. */
+        const bool is_renamed = before != NULL && source_table_field(source, before) == NULL &&
+                                migration_loses(migration, old);
 
-        if (order[its] == old &&
-            (at == 0 || source_table_field(source, migration->names[at - 1]) != NULL)) {
-            other = migration->names[at];
-        }
+        other = order[its] == old && !is_renamed ? migration->names[at] : NULL;
     }
     free(order);
     return other != NULL && field_is_undecided(migration->map, other, rest) ? other : NULL;
