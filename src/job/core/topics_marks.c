@@ -80,27 +80,82 @@ void topics_marks_take(struct topics *topics, const struct mark_topics *mark)
     }
 }
 
+/* `info`: NULL = brokers weren't asked about the topic. */
+static bool output_check(const struct topics *topics, const struct topic_info *info,
+                         struct err *err)
+{
+    if (info == NULL) {
+        return true;
+    }
+
+    const uint64_t name = mark_output(info->topic, "");
+    const size_t at = marked_place(topics, name);
+    const size_t count = marked_count_at(topics, at, name);
+
+    return count == 0 ||
+           mark_judge_output(&topics->marked[at], count, info->topic, info->topic_id) !=
+               MARK_TOPIC_OTHER ||
+           err_set(err, ERR_DECISION, 0,
+                   "output '%s' has lost records: it was deleted and created again. Stop "
+                   "all processes of the job. To send the records again, see "
+                   "oncesink-sharing(7), 'Sending records again'. To go on without them: %s",
+                   info->topic, advice_command("accept-loss").text);
+}
+
 bool topics_marks_check_outputs(const struct topics *topics, struct err *err)
 {
     for (size_t i = 0; topics->keeper->shares_inputs && i < topics->definition.output_count; i++) {
         const char *topic = topics->definition.outputs[i].topic;
-        const struct topic_info *info = topic_sides_find(&topics->metadata, SIDE_OUTPUTS, topic);
-        const uint64_t name = mark_output(topic, "");
-        const size_t at = marked_place(topics, name);
-        const size_t count = marked_count_at(topics, at, name);
 
-        if (info != NULL && count > 0 &&
-            mark_judge_output(&topics->marked[at], count, topic, info->topic_id) ==
-                MARK_TOPIC_OTHER) {
-            return err_set(
-                err, ERR_DECISION, 0,
-                "output '%s' has lost records: it was deleted and created again. Stop "
-                "all processes of the job. To send the records again, see "
-                "oncesink-sharing(7), 'Sending records again'. To go on without them: %s",
-                topic, advice_command("accept-loss").text);
+        if (!output_check(topics, topic_sides_find(&topics->metadata, SIDE_OUTPUTS, topic), err)) {
+            return false;
         }
     }
     return true;
+}
+
+bool topics_marks_ask_output(const struct topics *topics, const char *topic,
+                             struct topic_metadata **metadata_out, struct err *err)
+{
+    const struct patience patience = loop_patience(&topics->runtime->loop, -1);
+    struct topic_metadata *metadata =
+        topic_metadata_new(topics->runtime->admin[SIDE_OUTPUTS], &topic, 1);
+
+    *metadata_out = metadata;
+    topic_metadata_note_hidden(metadata);
+    if (!topic_metadata_refresh(metadata, &patience, err)) {
+        return false;
+    }
+    if (topic_metadata_find(metadata, topic)->partitions > 0) {
+        topic_metadata_ask_ids(metadata); /* and whether it may be read */
+        topic_metadata_step(metadata, TOPIC_ANSWER_MS);
+    }
+    return true;
+}
+
+bool topics_marks_check_group(struct topics *topics, const struct group_offset *marks, size_t count,
+                              const char *default_topic, struct err *err)
+{
+    struct topic_metadata *metadata = NULL;
+    bool ok;
+
+    for (size_t i = 0; i < count; i++) {
+        const struct mark_topics *mark = &marks[i].text.topics;
+        const char *id = topics_inputs_id(
+            topics, topics_inputs_find(topics, marks[i].topic, marks[i].partition));
+
+        /* A database has offsets of its own. */
+        if (topics->config->database == NULL && mark_judge_input(mark, id) == MARK_TOPIC_OTHER) {
+            return topics_inputs_refuse_other(marks[i].topic, id, mark->input_id, "group", err);
+        }
+        topics_marks_take(topics, mark);
+    }
+    ok = topics_marks_check_outputs(topics, err) &&
+         (default_topic == NULL || topics->marked_count == 0 ||
+          (topics_marks_ask_output(topics, default_topic, &metadata, err) &&
+           output_check(topics, topic_metadata_find(metadata, default_topic), err)));
+    topic_metadata_free(metadata);
+    return ok;
 }
 
 /* ---- new marks ---- */

@@ -25,4 +25,14 @@ void topics_marks_take(struct topics *topics, const struct mark_topics *mark);
  * that lost records). */
 MUST_CHECK bool topics_marks_check_outputs(const struct topics *topics, struct err *err);
 
+/* Asks for the partitions, id and permissions of a topic that is no output yet. The caller frees
+ * *metadata_out, also after an error. */
+MUST_CHECK bool topics_marks_ask_output(const struct topics *topics, const char *topic,
+                                        struct topic_metadata **metadata_out, struct err *err);
+
+/* For a member that may end without a takeover. ERR_DECISION: the group's marks name another topic
+ * than their input, an output of the next plan, or `default_topic`. That is SQL's; NULL = none. */
+MUST_CHECK bool topics_marks_check_group(struct topics *topics, const struct group_offset *marks,
+                                         size_t count, const char *default_topic, struct err *err);
+
 #endif

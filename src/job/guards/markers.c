@@ -5,6 +5,7 @@
  *       │    └ only read_uncommitted finds it: LOST
  *       └ a transaction is open: its records are read
  *            ├ the first is another program's: nothing can be told
+ *            ├ no header tells whose it is: UNSURE, and a member waits until it has ended
  *            ├ the first is another member's, whom we succeed or who hides ours: AWAITED
  *            │    └ it outlasts that member's fencing: ABORTED or UNDECIDED
  *            └ our last one tells how ours has ended: COMMITTED, ABORTED, UNDECIDED or UNSURE
@@ -25,11 +26,6 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-
-enum {
-    EXPIRY_MS = 15000, /* brokers look for expired transactions every 10 s */
-    WAIT_PAUSE_MS = 200,
-};
 
 struct marker_partition {
     struct ledger_output row; /* borrows its topic */
@@ -189,22 +185,18 @@ static bool markers_read(struct markers *markers, enum client_purpose purpose,
 
 /* ---- the last committed record ---- */
 
-static bool on_committed(void *arg, size_t span, const rd_kafka_message_t *message, struct err *err)
+static bool on_committed(void *arg, size_t span, const rd_kafka_message_t *, struct err *)
 {
     const struct markers *markers = arg;
 
-    (void)message;
-    (void)err;
     markers->partitions[markers->span_partitions[span]].row.committed_offset = 0;
     return true;
 }
 
-static bool on_aborted(void *arg, size_t span, const rd_kafka_message_t *message, struct err *err)
+static bool on_aborted(void *arg, size_t span, const rd_kafka_message_t *, struct err *)
 {
     const struct markers *markers = arg;
 
-    (void)message;
-    (void)err;
     markers->partitions[markers->span_partitions[span]].state = MARKER_LOST;
     return true;
 }
@@ -244,7 +236,7 @@ static bool partition_waits_for_other(const struct marker_partition *partition)
     return partition->other.ledger[0] != '\0';
 }
 
-static bool on_unstable(void *arg, size_t span, const rd_kafka_message_t *message, struct err *err)
+static bool on_unstable(void *arg, size_t span, const rd_kafka_message_t *message, struct err *)
 {
     const struct markers *markers = arg;
     struct marker_partition *partition = &markers->partitions[markers->span_partitions[span]];
@@ -254,7 +246,6 @@ static bool on_unstable(void *arg, size_t span, const rd_kafka_message_t *messag
                            ? verdict_on_record(&self, &provenance, true)
                            : FOUND_STRANGER;
 
-    (void)err;
     partition->unstable++;
     if (found != FOUND_STRANGER && found != FOUND_OTHER_LEDGER) {
         partition->last = message->offset;
@@ -380,6 +371,33 @@ static bool markers_look(struct markers *markers, struct err *err)
     return ok;
 }
 
+/* Other members have open transactions all the time, so only a wait shows one that hangs. Those
+ * that end may have hidden our last committed record. */
+static bool markers_outwait(struct markers *markers, struct err *err)
+{
+    if (!markers->recovery->topics->keeper->shares_inputs) {
+        return true;
+    }
+    for (size_t i = 0; i < markers->count; i++) {
+        struct marker_partition *partition = &markers->partitions[i];
+
+        if (partition->state != MARKER_UNSURE) {
+            continue;
+        }
+        if (!markers_group_outwait(&markers->group, &partition->row, partition->log[OFFSET_LOG_END],
+                                   err)) {
+            return false;
+        }
+        partition->log[OFFSET_LAST_STABLE] = partition->log[OFFSET_LOG_END];
+        partition->state = MARKER_FINE;
+        if (!markers_read_last(markers, CLIENT_OUTPUT_COMMITTED, on_committed, err) ||
+            !markers_read_last(markers, CLIENT_OUTPUT, on_aborted, err)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* ---- what follows ---- */
 
 static bool markers_put(void *arg, struct err *err)
@@ -502,7 +520,7 @@ static bool await_end(struct runtime *runtime, const struct marker_partition *pa
         if (partition->state != MARKER_AWAITED) {
             refuse_hanging(runtime->config, partition, err);
         }
-        if (!wait_pause(&wait, WAIT_PAUSE_MS, err) ||
+        if (!wait_pause(&wait, MARKERS_PAUSE_MS, err) ||
             !runtime_list_offsets(runtime, SIDE_OUTPUTS, OFFSET_LAST_STABLE, &stable, 1, err)) {
             return false;
         }
@@ -524,7 +542,7 @@ static bool markers_await(const struct markers *markers, const struct marker_par
 
     if (hangs) {
         log_notice("waiting for the abort: nothing is sent until then");
-        timeout_ms = runtime->config->transaction_timeout_ms + EXPIRY_MS;
+        timeout_ms = runtime->config->transaction_timeout_ms + MARKERS_EXPIRY_MS;
     }
     if (!await_end(runtime, partition, timeout_ms, &has_ended, err)) {
         return false;
@@ -537,15 +555,6 @@ static bool markers_await(const struct markers *markers, const struct marker_par
     }
     *fenced = partition->other;
     return true;
-}
-
-void markers_doubt(struct recovery *recovery)
-{
-    const struct outputs *outputs = &recovery->topics->outputs;
-
-    for (size_t i = 0; i < outputs->count; i++) {
-        outputs->items[i].markers_checked &= !outputs->items[i].reached;
-    }
 }
 
 bool markers_run(const struct markers_group *group, struct err *err)
@@ -565,7 +574,8 @@ bool markers_run(const struct markers_group *group, struct err *err)
         const struct marker_partition *hanging;
 
         ok = markers_choose(&markers, err) && markers_look(&markers, err) &&
-             markers_store(&markers, err) && markers_check_losses(&markers, err);
+             markers_outwait(&markers, err) && markers_store(&markers, err) &&
+             markers_check_losses(&markers, err);
         hanging = ok ? markers_tell(&markers) : NULL;
         has_waited = hanging != NULL;
         ok = ok && (!has_waited || markers_await(&markers, hanging, &fenced, err));
@@ -582,9 +592,4 @@ bool markers_run(const struct markers_group *group, struct err *err)
     }
     recovery->topics->markers_checked = true;
     return true;
-}
-
-bool markers_check(struct recovery *recovery, struct err *err)
-{
-    return markers_run(&(struct markers_group){.recovery = recovery}, err);
 }

@@ -1,10 +1,14 @@
-/* A member's part of the check: compares an output record's header with the group's marks. */
+/* The calls that begin the check, and a member's part of it. A member compares an output record's
+ * header with the group's marks. Without a header it waits. */
 #include "job/guards/markers_group.h"
 
 #include "base/mem.h"
+#include "config/config_tools.h"
 #include "job/core/topics_inputs.h"
+#include "job/core/topics_marks.h"
 #include "job/guards/markers.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -133,12 +137,71 @@ bool markers_group_fence(const struct markers_group *group, const struct provena
     return true;
 }
 
+static bool refuse_untold(const struct config *config, const struct listed_offset *stable,
+                          struct err *err)
+{
+    return err_set(
+        err, ERR_DECISION, 0,
+        "output '%s'[%" PRId32 "] has a transaction at offset %" PRId64 " that doesn't end, and no "
+        "header tells whose it is. If it is another program's, start the job when it has ended. "
+        "Otherwise it hangs, and its records may be committed: save them with a read_uncommitted "
+        "consumer, abort it, and start the job. When the job has caught up, produce those that "
+        "read_committed consumers still lack. To abort it: %s",
+        stable->topic, stable->partition, stable->offset,
+        config_tools_abort(config, SIDE_OUTPUTS, stable->topic, stable->partition, stable->offset)
+            .text);
+}
+
+bool markers_group_outwait(const struct markers_group *group, const struct ledger_output *output,
+                           int64_t end, struct err *err)
+{
+    struct runtime *runtime = group->recovery->runtime;
+    const int64_t end_ms =
+        clock_monotonic_ms() + runtime->config->transaction_timeout_ms + MARKERS_EXPIRY_MS;
+    struct patience patience = loop_patience(&runtime->loop, -1);
+    struct listed_offset stable = {.topic = output->topic, .partition = output->partition};
+    struct wait wait;
+
+    wait_init(&wait, &patience);
+    while (runtime_list_offsets(runtime, SIDE_OUTPUTS, OFFSET_LAST_STABLE, &stable, 1, err)) {
+        if (stable.offset >= end) {
+            return true;
+        }
+        if (clock_monotonic_ms() >= end_ms) {
+            return refuse_untold(runtime->config, &stable, err);
+        }
+        err_set(err, ERR_TEMPORARY, 0,
+                "output '%s'[%" PRId32 "]: nothing is sent until the transaction at offset %" PRId64
+                " has ended, since no header tells whose it is",
+                stable.topic, stable.partition, stable.offset);
+        if (!wait_pause(&wait, MARKERS_PAUSE_MS, err)) {
+            return false;
+        }
+    }
+    return false;
+}
+
+/* ---- the calls ---- */
+
+void markers_doubt(struct recovery *recovery)
+{
+    const struct outputs *outputs = &recovery->topics->outputs;
+
+    for (size_t i = 0; i < outputs->count; i++) {
+        outputs->items[i].markers_checked &= !outputs->items[i].reached;
+    }
+}
+
+bool markers_check(struct recovery *recovery, struct err *err)
+{
+    return markers_run(&(struct markers_group){.recovery = recovery}, err);
+}
+
 bool markers_check_takeover(struct recovery *recovery, const struct group_offset *taken,
                             size_t count, const char *default_topic, struct err *err)
 {
     struct runtime *runtime = recovery->runtime;
     const struct outputs *outputs = &recovery->topics->outputs;
-    struct patience patience = loop_patience(&runtime->loop, -1);
     struct markers_group group = {.recovery = recovery, .taken = taken, .taken_count = count};
     struct topic_metadata *metadata = NULL;
     bool is_from_other = false;
@@ -151,14 +214,8 @@ bool markers_check_takeover(struct recovery *recovery, const struct group_offset
         outputs->items[i].markers_checked = false;
     }
     if (default_topic != NULL && outputs_find(outputs, default_topic, 0) < 0) {
-        metadata = topic_metadata_new(runtime->admin[SIDE_OUTPUTS], &default_topic, 1);
-        topic_metadata_note_hidden(metadata);
-        ok = topic_metadata_refresh(metadata, &patience, err);
+        ok = topics_marks_ask_output(recovery->topics, default_topic, &metadata, err);
         group.unnamed = topic_metadata_find(metadata, default_topic);
-    }
-    if (ok && metadata != NULL && group.unnamed->partitions > 0) {
-        topic_metadata_ask_ids(metadata); /* and whether it may be read */
-        topic_metadata_step(metadata, TOPIC_ANSWER_MS);
     }
     ok = ok && markers_run(&group, err);
     topic_metadata_free(metadata);

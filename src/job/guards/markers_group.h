@@ -7,6 +7,11 @@
 #include "job/core/recovery.h"
 #include "protocol/provenance.h"
 
+enum {
+    MARKERS_EXPIRY_MS = 15000, /* brokers look for expired transactions every 10 s */
+    MARKERS_PAUSE_MS = 200,
+};
+
 enum marker_state {
     MARKER_FINE,
     MARKER_LOST,      /* committed records are aborted */
@@ -47,5 +52,11 @@ bool markers_group_succeeds(const struct markers_group *group, const struct prov
  * none. ERR_PRODUCER: try again. */
 MUST_CHECK bool markers_group_fence(const struct markers_group *group,
                                     const struct provenance *record, struct err *err);
+
+/* Waits until no transaction is open in the output below the offset `end`. Brokers end each one of
+ * a member within transaction.timeout.ms. ERR_DECISION: one outlasts that, so it may hang. */
+MUST_CHECK bool markers_group_outwait(const struct markers_group *group,
+                                      const struct ledger_output *output, int64_t end,
+                                      struct err *err);
 
 #endif

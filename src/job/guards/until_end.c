@@ -6,6 +6,7 @@
 #include "job/core/keeper.h"
 #include "job/core/plan_ends.h"
 #include "job/core/topics_inputs.h"
+#include "job/core/topics_marks.h"
 #include "kafka/first_records.h"
 #include "protocol/verdicts.h"
 
@@ -108,6 +109,36 @@ static bool until_end_ask(struct planner *planner, int64_t end_time_ms, struct e
     return ok;
 }
 
+/* The goals' partitions, for reading their marks. The caller frees the list. */
+static struct group_offset *until_end_list(const struct planner *planner)
+{
+    struct group_offset *items = mem_array(planner->goal_count, sizeof(*items));
+
+    for (size_t i = 0; i < planner->goal_count; i++) {
+        items[i] = (struct group_offset){.topic = planner->goals[i].topic,
+                                         .partition = planner->goals[i].partition};
+    }
+    return items;
+}
+
+/* If the group's offsets are at the goals, a member ends before a takeover has judged the marks. */
+static bool until_end_check_marks(struct planner *planner, struct err *err)
+{
+    const struct config *config = planner->runtime->config;
+    struct group_offset *items = until_end_list(planner);
+    char *default_topic = config->pipeline_sql != NULL && config->database == NULL
+                              ? config_topic_name(config->output_topic, items[0].topic)
+                              : NULL;
+    bool ok =
+        runtime_read_marks(planner->runtime, OFFSETS_AS_THEY_ARE, items, planner->goal_count,
+                           err) &&
+        topics_marks_check_group(planner->topics, items, planner->goal_count, default_topic, err);
+
+    free(default_topic);
+    free(items);
+    return ok;
+}
+
 bool until_end_set(struct planner *planner, int64_t end_time_ms, struct err *err)
 {
     const struct topics *topics = planner->topics;
@@ -120,6 +151,10 @@ bool until_end_set(struct planner *planner, int64_t end_time_ms, struct err *err
             planner->goals[planner->goal_count++] = (struct listed_offset){
                 .topic = mem_text(input->topic), .partition = input->partition};
         }
+    }
+    if (topics->keeper->shares_inputs && planner->goal_count > 0 &&
+        !until_end_check_marks(planner, err)) {
+        return false;
     }
     planner->has_goals = until_end_ask(planner, end_time_ms, err);
     return planner->has_goals;
@@ -139,11 +174,7 @@ static bool until_end_others_reached(struct planner *planner)
         return false;
     }
     planner->others_asked_ms = now_ms;
-    items = mem_array(planner->goal_count, sizeof(*items));
-    for (size_t i = 0; i < planner->goal_count; i++) {
-        items[i] = (struct group_offset){.topic = planner->goals[i].topic,
-                                         .partition = planner->goals[i].partition};
-    }
+    items = until_end_list(planner);
     reached =
         group_offsets_read(runtime->admin[SIDE_INPUTS], runtime->config->group_id,
                            OFFSETS_AS_THEY_ARE, items, planner->goal_count, &patience, &trouble);

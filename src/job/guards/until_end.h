@@ -6,7 +6,8 @@
 #include "job/core/plan.h"
 
 /* The goals are where the inputs end now. With an `end_time_ms` other than −1, a partition's goal
- * is its first record of that time or later, if that comes earlier. */
+ * is its first record of that time or later, if that comes earlier.
+ * ERR_DECISION: as topics_marks_check_group. */
 MUST_CHECK bool until_end_set(struct planner *planner, int64_t end_time_ms, struct err *err);
 void until_end_deinit(struct planner *planner); /* accepts that none were set */
 

@@ -279,9 +279,9 @@ def test_deleted_records_and_the_open_transaction_of_another_producer_hold_nothi
 
 # ── shared SQL, whose records name no input offset ──
 
-def make_shared_sql(new_case, partitions=1):
+def make_shared_sql(new_case, partitions=1, **settings):
     job = new_case({"in": partitions}, sql="INSERT INTO output (value) SELECT value FROM batch;",
-                   **{**MODE, **POD, "session.timeout.ms": 2000, "heartbeat.interval.ms": 200})
+                   **{**MODE, **POD, "session.timeout.ms": 2000, "heartbeat.interval.ms": 200, **settings})
     job.output = f"{job.name}-out"
     job.topics("create_topics", topics={job.output: {"partitions": 1}, f"{job.name}-error": {"partitions": 1}})
     job.feed((None, "first"))
@@ -310,6 +310,35 @@ def test_shared_sql_sends_nothing_until_an_aborted_transaction_that_hangs_is_end
     assert job.service.wait() == 0, job.service.log_tail()
     wait_until(lambda: ends(job)["stable"] == ends(job)["high"])
     assert values(job) == ["first", "second"]
+
+
+def test_a_member_without_headers_stops_at_a_transaction_that_does_not_end(new_case):
+    job = make_shared_sql(new_case, **{"output.provenance": "none"})
+    job.feed((None, "second"))
+    leave_hanging(job)
+    before = ends(job)
+    job.service.settings["producer.transaction.timeout.ms"] = 4000
+    job.until_end(77)
+    assert MAY_BE_COMMITTED in job.service.log() and f"--start-offset {before['stable']}" in job.service.log(), job.service.log_tail()
+    assert ends(job) == before
+    abort(job, 0)
+    job.until_end()
+    wait_until(lambda: ends(job)["stable"] == ends(job)["high"])
+    assert values(job) == ["first", "second"]
+
+
+def test_and_goes_on_by_itself_when_the_transaction_ends(new_case, topics):
+    job = make_shared_sql(new_case, **{"output.provenance": "none"})
+    stranger = topics.begin("stranger", topics=[job.output], open=[job.output], rate=50)
+    try:
+        wait_until(lambda: ends(job)["high"] > ends(job)["stable"] >= 2)
+        job.feed((None, "second"))
+        job.service.start("--until-end", ready=False)
+        job.service.await_log("nothing is sent until the transaction")
+    finally:
+        stranger.stop()
+        stranger.result()
+    assert job.service.wait() == 0 and "batch 2 settled" in job.service.log(), job.service.log_tail()
 
 
 def commit_in_group(job):

@@ -115,6 +115,32 @@ def test_and_so_they_do_for_pods(new_day, kind, habit):
     day.assert_each_once()
 
 
+def test_a_pod_does_not_end_at_the_offsets_of_a_longer_deleted_input(new_day):
+    day = new_day("shared-mirror", volumes=False)
+    day.send(30)
+    recreate_before_the_marks(day)
+    day.send(9)
+    assert day.run() == 77 and "is another topic" in day.warnings, day.told()
+    Operator(day).recover()
+    day.assert_each_once()
+
+
+@pytest.mark.parametrize("kind", ["shared-mirror", "shared-sql"])
+def test_a_pod_with_nothing_to_read_notices_a_recreated_output(new_day, kind):
+    day = new_day(kind, volumes=False)
+    day.must_run()
+    day.recreate_output()
+    assert day.run() == 77 and "has lost records" in day.warnings, day.told()
+    assert day.tool("accept-loss", "--yes").code == 0, day.told()
+    day.must_run()
+
+
+def test_a_loss_that_marks_and_ledger_both_show_is_counted_once(new_day):
+    day = new_day("shared-mirror")
+    day.recreate_output()
+    assert "up to 30 records are lost" in day.tool("accept-loss").text, day.told()
+
+
 @pytest.mark.parametrize("kind", ["mirror", "transactional-sql", "shared-mirror", "shared-sql"])
 def test_marks_without_ids_are_taken_over_and_get_them(new_day, kind):
     day = new_day(kind, volumes=not kind.startswith("shared"))

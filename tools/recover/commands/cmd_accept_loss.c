@@ -48,8 +48,10 @@ enum { REST_WAIT_MS = 8000 }; /* a stopped member stays in its group for session
 
 /* ---- outputs ---- */
 
-/* An output had at least the records below its place. Other ledgers may have sent more. */
-static bool count_outputs(struct survey *survey, const struct losses *losses, struct err *err)
+/* An output had at least the records below its place. Other ledgers may have sent more.
+ * `by_marks`: a shared job's marks have counted the recreated outputs already. */
+static bool count_outputs(struct survey *survey, const struct losses *losses, bool by_marks,
+                          struct err *err)
 {
     const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
     struct answer_count *lost = &survey->answer.lost;
@@ -61,7 +63,7 @@ static bool count_outputs(struct survey *survey, const struct losses *losses, st
     for (size_t i = 0; i < outputs->count; i++) {
         const struct survey_partition *output = &outputs->items[i];
 
-        if (output->is_error || !losses_had_records(output)) {
+        if (output->is_error || !losses_had_records(output) || (by_marks && output->is_other)) {
             continue;
         }
         answer_count_add(lost, losses->items[i].known_offset - losses->items[i].found_offset);
@@ -317,6 +319,9 @@ static bool find_losses(struct survey *survey, struct losses *losses, struct mov
     if (survey->ledger == NULL) {
         return survey_ask_topics(survey, err) && accept_shared_inputs(survey, move, err);
     }
+
+    const bool by_marks = survey->answer.lost.records > 0;
+
     if (!find_outputs(survey, losses, err) ||
         !(survey->config->group_share ? accept_shared_inputs(survey, move, err)
                                       : find_inputs(survey, err)) ||
@@ -324,7 +329,7 @@ static bool find_losses(struct survey *survey, struct losses *losses, struct mov
         return false;
     }
     if (survey->answer.text != NULL) {
-        if (!outdated_ask(survey, err) || !count_outputs(survey, losses, err)) {
+        if (!outdated_ask(survey, err) || !count_outputs(survey, losses, by_marks, err)) {
             return false;
         }
         outdated_tell(survey);
