@@ -16,6 +16,10 @@ void answer_print_json_text(FILE *out, const char *text)
 {
     const char *valid_end = text;
 
+    if (text == NULL) {
+        fputs("null", out);
+        return;
+    }
     fputc('"', out);
     for (; *text != '\0'; text++) {
         if (text == valid_end) {

@@ -6,7 +6,7 @@
 
 #include <stdio.h>
 
-/* Prints the text as a JSON string. */
+/* Prints the text as a JSON string, and NULL as null. */
 void answer_print_json_text(FILE *out, const char *text);
 
 /* Says which job and ledger a command is about: as a line, or as two members of a JSON object, each

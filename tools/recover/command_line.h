@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "config/config_flags.h"
 #include "job/failover/ledger_topic.h"
+#include "ledger/ledger.h"
 #include "protocol/batch.h"
 
 #include <stddef.h>
@@ -57,6 +58,12 @@ struct command_line_offset {
     int32_t partition;
     int64_t offset;
 };
+
+static inline struct ledger_record command_line_record(const struct command_line_offset *given)
+{
+    return (struct ledger_record){
+        .topic = given->topic, .partition = given->partition, .offset = given->offset};
+}
 
 struct command_line {
     const char *file;          /* the job's settings; or its ledger, where no broker is needed */
@@ -114,10 +121,13 @@ void command_line_parse(int argc, char **argv, const struct command_line_usage *
 MUST_CHECK bool command_line_configure(const struct command_line *line, struct config *config,
                                        struct err *err);
 
-/* The settings in FILE and the job's ledger, or NULL and FILE itself if that is a ledger. The
- * caller frees the settings and closes the view, also after an error. */
-MUST_CHECK bool command_line_open(const struct command_line *line, struct config **config_out,
-                                  struct ledger_view *view, struct err *err);
+/* Runs a command that only reads the ledger, from its command line to its exit code. FILE may be
+ * the ledger itself: then `config` is NULL. *findings_out above 0 gives EXIT_NOT_SO. */
+typedef bool (*ledger_command)(const struct command_line *line, struct config *config,
+                               const struct ledger_view *view, int64_t *findings_out,
+                               struct err *err);
+int command_line_run(int argc, char **argv, const struct command_line_usage *usage,
+                     ledger_command command);
 
 /* ERR_LEDGER: ledger.path is relative, and there is no such file in the working directory. */
 MUST_CHECK bool command_line_finds(const char *ledger_path, struct err *err);

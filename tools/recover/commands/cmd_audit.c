@@ -148,14 +148,12 @@ static bool on_record(void *arg, struct survey_partition *output, const rd_kafka
                                    : missing_note(reading->missing, &provenance, err));
 }
 
-static bool on_probe(void *arg, struct survey_partition *output, const rd_kafka_message_t *message,
-                     struct err *err)
+static bool on_probe(void *arg, struct survey_partition *, const rd_kafka_message_t *message,
+                     struct err *)
 {
     struct reading *reading = arg;
     struct provenance provenance;
 
-    (void)output;
-    (void)err;
     if (survey_is_ours(reading->survey, message, &provenance) &&
         provenance.batch > reading->highest) {
         reading->highest = provenance.batch;
@@ -294,9 +292,8 @@ struct result {
 };
 
 /* Partitions that don't exist, and those of another topic with the same name, have no records. */
-static bool has_records(const void *arg, const struct survey_partition *partition)
+static bool has_records(const void *, const struct survey_partition *partition)
 {
-    (void)arg;
     return partition->output != NULL && partition->is_there && !partition->is_other;
 }
 
@@ -458,11 +455,7 @@ static void print_json_result(const struct survey *survey, const struct audit *a
            ",\"difference\":",
            audit->first, audit->count, result->there, result->records, result->different,
            result->untold, audit->behind);
-    if (result->difference == NULL) {
-        printf("null");
-    } else {
-        answer_print_json_text(stdout, result->difference);
-    }
+    answer_print_json_text(stdout, result->difference);
     if (result->database_batch >= 0) {
         printf(",\"database_batch\":%" PRId64, result->database_batch);
     }

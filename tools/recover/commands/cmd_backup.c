@@ -12,7 +12,6 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 static const struct command_line_usage USAGE = {
@@ -29,10 +28,8 @@ static const struct command_line_usage USAGE = {
     .takes = TAKES_COPY,
 };
 
-static void on_finding(void *arg, const char *check, const char *finding, const char *json)
+static void on_finding(void *, const char *check, const char *finding, const char *)
 {
-    (void)arg;
-    (void)json;
     fprintf(stderr, "oncesink-recover: in the copy: %s: %s\n", check, finding);
 }
 
@@ -65,40 +62,36 @@ static void warn_of_topic(const char *path)
     }
 }
 
-int cmd_backup(int argc, char **argv)
+static bool copy_ledger(const struct command_line *line, struct config *config,
+                        const struct ledger_view *view, int64_t *findings_out, struct err *err)
 {
-    struct command_line arguments;
     struct ledger_identity identity = {0};
-    struct err err = {0};
-    int64_t findings = 0;
-    struct config *config;
-    struct ledger_view view;
-    bool ok;
 
-    command_line_parse(argc, argv, &USAGE, &arguments);
-    ok = command_line_open(&arguments, &config, &view, &err) &&
-         ledger_backup(view.path, arguments.copy, &err);
-    if (ok && !look_at_copy(arguments.copy, &identity, &findings, &err)) {
-        unlink(arguments.copy);
-        ok = false;
+    if (!ledger_backup(view->path, line->copy, err)) {
+        return false;
     }
-    if (ok && config == NULL) {
-        warn_of_topic(view.path);
+    if (!look_at_copy(line->copy, &identity, findings_out, err)) {
+        unlink(line->copy);
+        return false;
     }
-    ledger_view_close(&view);
-    config_free(config);
-    if (!ok) {
-        return command_line_failed(&err);
+    if (config == NULL) {
+        warn_of_topic(view->path);
     }
-    if (arguments.json) {
+    if (line->json) {
         printf("{\"sound\":%s,\"batch\":%" PRId64 ",\"settled\":%" PRId64 ",\"uuid\":\"%s\"}\n",
-               findings == 0 ? "true" : "false", identity.batch, identity.settled, identity.uuid);
+               *findings_out == 0 ? "true" : "false", identity.batch, identity.settled,
+               identity.uuid);
     } else {
         printf("%s: ledger %.12s as of batch %" PRId64 " settled%s, %s\n"
                "how to use it later: oncesink-troubleshooting(7), 'A lost or damaged ledger'\n",
-               arguments.copy, identity.uuid, identity.settled,
+               line->copy, identity.uuid, identity.settled,
                identity.batch > identity.settled ? ", one batch in doubt" : "",
-               findings == 0 ? "sound" : "not sound");
+               *findings_out == 0 ? "sound" : "not sound");
     }
-    return findings == 0 ? 0 : EXIT_NOT_SO;
+    return true;
+}
+
+int cmd_backup(int argc, char **argv)
+{
+    return command_line_run(argc, argv, &USAGE, copy_ledger);
 }

@@ -49,11 +49,8 @@ static const struct command_line_usage USAGE = {
 static bool judge_silent(const struct reconstruct *it, struct err *err)
 {
     const struct config *config = it->survey->config;
-    bool lost = false;
+    const bool lost = it->scan.has_lost;
 
-    for (size_t i = 0; i < it->scan.evidence.output_count; i++) {
-        lost |= it->scan.evidence.outputs[i].lost;
-    }
     for (size_t i = 0; i < it->survey->partitions[SIDE_INPUTS].count && it->mark.batch < 0; i++) {
         const struct evidence_input *input = &it->inputs[i];
 

@@ -203,9 +203,7 @@ static bool conclude_moved(struct reconstruct *it, struct err *err)
             input->next = source->highest + 1; /* records are committed in order */
         }
     }
-    for (size_t i = 0; survey->in_doubt && i < it->scan.evidence.output_count; i++) {
-        it->must_decide |= it->scan.evidence.outputs[i].lost; /* some of the batch may be gone */
-    }
+    it->must_decide |= survey->in_doubt && it->scan.has_lost; /* some of the batch may be gone */
     if (it->must_decide) {
         answer_count_add(&it->survey->answer.duplicated, batch_planned(&survey->batch));
     }
@@ -251,11 +249,8 @@ static bool conclude_level(struct reconstruct *it, bool copy, struct err *err)
 
 static void tell_again(const struct reconstruct *it, char text[128])
 {
-    bool lost = it->survey->config->provenance != PROVENANCE_HEADERS;
+    bool lost = it->survey->config->provenance != PROVENANCE_HEADERS || it->scan.has_lost;
 
-    for (size_t i = 0; i < it->scan.evidence.output_count; i++) {
-        lost |= it->scan.evidence.outputs[i].lost;
-    }
     answer_count_add(&it->survey->answer.duplicated, it->scan.newer);
     it->survey->answer.duplicated.is_unknown |= lost || it->survey->database.verdict == ROWS_AHEAD;
     if (it->scan.newer > 0 || lost) {

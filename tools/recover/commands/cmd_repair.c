@@ -120,9 +120,8 @@ static bool watch_run(struct compare *compare, struct err *err)
 }
 
 /* In a container, the first process ignores a signal that it has no handler for. */
-static void watch_on_signal(int number)
+static void watch_on_signal(int)
 {
-    (void)number;
     _exit(0);
 }
 

@@ -54,7 +54,7 @@ static bool is_of_other_member(const struct survey *survey, const rd_kafka_messa
 }
 
 static bool on_left(void *arg, struct survey_partition *partition,
-                    const rd_kafka_message_t *message, struct err *err)
+                    const rd_kafka_message_t *message, struct err *)
 {
     const struct replay *replay = arg;
     const struct survey *survey = replay->survey;
@@ -66,7 +66,6 @@ static bool on_left(void *arg, struct survey_partition *partition,
     struct replay_gap *gap;
     size_t index;
 
-    (void)err;
     replay->may_duplicate[output] |=
         partition->is_other && replay_may_duplicate(replay, partition, message);
     if ((!is_ours && !is_of_other_member(survey, message, &record)) ||
@@ -298,9 +297,8 @@ bool replay_missing(const struct replay *replay, size_t input, struct range *ran
     return range_out->from < range_out->until;
 }
 
-static bool is_known(const void *arg, const struct survey_partition *partition)
+static bool is_known(const void *, const struct survey_partition *partition)
 {
-    (void)arg;
     return partition->input != NULL;
 }
 
@@ -349,8 +347,7 @@ static bool find_gaps(struct replay *replay, struct err *err)
     /* The marks come first: what a member commits after them is in no gap. */
     if (!ok || !survey_ask_skipped(survey, err) || !survey_ask_marks(survey, OFFSETS_STABLE, err) ||
         !check_ledger(replay, err) || !read_outputs(replay, err) ||
-        !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
-        !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err)) {
+        !survey_ask_span(survey, SIDE_INPUTS, OFFSET_LOG_END, err)) {
         return false;
     }
     for (size_t i = 0; i < inputs->count; i++) {

@@ -78,6 +78,13 @@ static void describe_output(const struct resolving *it, size_t index)
                left == 0 ? "no" : TEXT_NUMBER(left), it->survey->batch.number, last);
 }
 
+/* The records that are sent with one assumption, and not with the other. */
+static int64_t count_open(const struct resolving *it, size_t index)
+{
+    return resolve_count_left(it, index, ASSUME_MISSING) -
+           resolve_count_left(it, index, ASSUME_DELIVERED);
+}
+
 /* No more records can have arrived unseen than the log lacks offsets. Where keys choose the
  * partition, nothing tells its share of the batch. */
 static void warn_of_delivered(const struct resolving *it, size_t index)
@@ -85,8 +92,7 @@ static void warn_of_delivered(const struct resolving *it, size_t index)
     const struct survey_partition *partition = it->found[index].partition;
     const struct batch *batch = &it->survey->batch;
     int64_t lacking = resolve_count_lacking(it, index);
-    int64_t open = resolve_count_left(it, index, ASSUME_MISSING) -
-                   resolve_count_left(it, index, ASSUME_DELIVERED);
+    int64_t open = count_open(it, index);
 
     if (it->survey->line.assume != ASSUME_MISSING && open > lacking &&
         (batch->is_staged || batch->definition.partitioner != PARTITIONER_KEY ||
@@ -96,18 +102,6 @@ static void warn_of_delivered(const struct resolving *it, size_t index)
                    "records can have been in %s[%d].",
                    TEXT_NUMBER(open), TEXT_NUMBER(lacking), partition->topic,
                    (int)partition->partition);
-    }
-}
-
-static void count_assumed(const struct resolving *it, size_t index)
-{
-    struct answer *answer = &it->survey->answer;
-    int64_t open = resolve_count_left(it, index, ASSUME_MISSING) -
-                   resolve_count_left(it, index, ASSUME_DELIVERED);
-
-    if (it->survey->line.assume != ASSUME_NOTHING) {
-        answer_count_add(
-            it->survey->line.assume == ASSUME_MISSING ? &answer->duplicated : &answer->lost, open);
     }
 }
 
@@ -138,25 +132,27 @@ static bool choose_named(struct resolving *it, const char *name, struct err *err
 static bool choose_outputs(struct resolving *it, struct err *err)
 {
     const struct command_line *line = &it->survey->line;
+    struct answer *answer = &it->survey->answer;
 
     for (size_t i = 0; i < line->output_count; i++) {
         if (!choose_named(it, line->outputs[i], err)) {
             return false;
         }
     }
-    it->survey->answer.nothing = true;
+    answer->nothing = true;
     for (size_t i = 0; i < it->outputs.count; i++) {
         struct resolve_output *found = &it->found[i];
 
         found->chosen |= line->output_count == 0 && found->cut;
-        it->survey->answer.nothing &= !found->cut;
-        it->survey->answer.must_decide |= found->untold > 0;
+        answer->nothing &= !found->cut;
+        answer->must_decide |= found->untold > 0;
         if (found->cut && (found->chosen || !line->yes)) {
             describe_output(it, i);
             warn_of_delivered(it, i);
         }
-        if (found->chosen) {
-            count_assumed(it, i);
+        if (found->chosen && line->assume != ASSUME_NOTHING) {
+            answer_count_add(line->assume == ASSUME_MISSING ? &answer->duplicated : &answer->lost,
+                             count_open(it, i));
         }
     }
     return true;

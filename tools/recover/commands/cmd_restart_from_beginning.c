@@ -240,8 +240,7 @@ static bool count_outputs(struct survey *survey, int64_t *records_out, struct er
 {
     const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
 
-    if (!survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_START, err) ||
-        !survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err)) {
+    if (!survey_ask_span(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err)) {
         return false;
     }
     for (size_t i = 0; i < outputs->count; i++) {

@@ -41,12 +41,6 @@ static const struct command_line_usage USAGE = {
 
 enum { REASONS_SHOWN = 10 };
 
-static struct ledger_record record_of(const struct command_line_offset *given)
-{
-    return (struct ledger_record){
-        .topic = given->topic, .partition = given->partition, .offset = given->offset};
-}
-
 /* ---- what the ledger has ---- */
 
 static void tell_reason(struct retrying *it, const char *reason, int64_t count)
@@ -68,9 +62,8 @@ static void take_rows(void *arg, const char *reason, int64_t rows)
     tell_reason(arg, reason, rows);
 }
 
-static void take_count(void *arg, const char *reason, int64_t count)
+static void take_count(void *arg, const char *, int64_t count)
 {
-    (void)reason;
     *(int64_t *)arg += count;
 }
 
@@ -221,7 +214,7 @@ static bool look_in_ledger(struct retrying *it, struct err *err)
     }
     for (size_t i = 0; i < survey->line.offset_count; i++) {
         const struct command_line_offset *given = &survey->line.offsets[i];
-        const struct ledger_record which = record_of(given);
+        const struct ledger_record which = command_line_record(given);
         int64_t before = count_found(it);
 
         if (!count_kept(it, &which, err)) {
@@ -244,7 +237,7 @@ static bool put_wanted(struct retrying *it, struct err *err)
     bool ok = ledger_begin(ledger, err) && (line->offset_count > 0 || take_all(it, want_kept, err));
 
     for (size_t i = 0; ok && i < line->offset_count; i++) {
-        const struct ledger_record which = record_of(&line->offsets[i]);
+        const struct ledger_record which = command_line_record(&line->offsets[i]);
 
         ok = it->in_errors[i] || want_kept(it, &which, err);
     }

@@ -6,9 +6,10 @@
  * on.bad.record=set-aside does with all such records (C1, the refused record). So nothing must be
  * known here of what was delivered, and a record that can be processed by then is.
  *
- * jump.c has --to, --to-time and --to-end, and shared_marks.c a shared job without a ledger. */
+ * jump.c has --to, --to-time and --to-end. */
 #include "recover/commands/jump.h"
 #include "config/config_inputs.h"
+#include "recover/survey/moved_inputs.h"
 #include "recover/survey/shared_marks.h"
 
 #include "base/advice.h"
@@ -16,6 +17,7 @@
 #include "ledger/ledger_edit.h"
 
 #include <inttypes.h>
+#include <string.h>
 
 static const struct command_line_usage USAGE = {
     .doc = "Gives up one record on which the job stops: an output refuses it, the SQL fails on it, "
@@ -54,26 +56,33 @@ static bool refuse_topic(const struct survey *survey, struct err *err)
                        .text);
 }
 
-static bool put_skip(const struct survey *survey, const struct ledger_record *record,
-                     struct err *err)
+static bool put_record(struct survey *survey, const void *arg, struct err *err)
 {
-    bool ok = ledger_begin(survey->ledger, err) &&
-              ledger_skip_put(survey->ledger, record, survey->line.reason, survey_wall_ms(), err) &&
-              ledger_event(survey->ledger, EVENT_OPERATOR, 0, survey_wall_ms(), err,
-                           "%s[%d] offset %" PRId64 " is given up: %s", record->topic,
-                           (int)record->partition, record->offset, survey->line.reason);
+    const struct ledger_record *record = arg;
 
-    return ledger_finish(survey->ledger, ok, err);
+    return ledger_skip_put(survey->ledger, record, survey->line.reason, survey_wall_ms(), err) &&
+           ledger_event(survey->ledger, EVENT_OPERATOR, 0, survey_wall_ms(), err,
+                        "%s[%d] offset %" PRId64 " is given up: %s", record->topic,
+                        (int)record->partition, record->offset, survey->line.reason);
+}
+
+static bool put_row(struct survey *survey, const void *, struct err *err)
+{
+    const struct command_line *line = &survey->line;
+
+    return ledger_refused_skip(survey->ledger, line->row_position, err) &&
+           ledger_event(survey->ledger, EVENT_OPERATOR, line->row_batch, survey_wall_ms(), err,
+                        "row %" PRId64 " of batch %" PRId64 " is given up: %s", line->row_position,
+                        line->row_batch, line->reason);
 }
 
 static bool skip_row(struct survey *survey, struct err *err)
 {
     const struct command_line *line = &survey->line;
-    struct ledger *ledger = survey->ledger;
     int64_t batch;
     int64_t rows;
 
-    if (!ledger_refused_staged(ledger, &batch, &rows, err)) {
+    if (!ledger_refused_staged(survey->ledger, &batch, &rows, err)) {
         return false;
     }
     if (batch != line->row_batch || line->row_position >= rows) {
@@ -82,22 +91,11 @@ static bool skip_row(struct survey *survey, struct err *err)
                        "stops at a row, its message has the command",
                        line->row_position, line->row_batch);
     }
-    if (line->yes) {
-        bool ok = ledger_begin(ledger, err) &&
-                  ledger_refused_skip(ledger, line->row_position, err) &&
-                  ledger_event(ledger, EVENT_OPERATOR, batch, survey_wall_ms(), err,
-                               "row %" PRId64 " of batch %" PRId64 " is given up: %s",
-                               line->row_position, batch, line->reason);
-
-        if (!ledger_finish(ledger, ok, err)) {
-            return false;
-        }
-    }
     answer_add(&survey->answer,
                "Row %" PRId64 " of batch %" PRId64 " is set aside if the database still "
                "refuses it. All other rows are written as before.",
                line->row_position, batch);
-    return true;
+    return !line->yes || moved_inputs_write(survey, &(struct move){.put = put_row}, err);
 }
 
 /* The inputs have moved when a batch is staged. But the database may still refuse the row that
@@ -127,13 +125,9 @@ static bool check_not_processed(const struct survey *survey, const struct ledger
 }
 
 /* Without a ledger, the decision goes to a shared job's database, also while the job runs. */
-static bool skip_record(struct survey *survey, struct err *err)
+static bool skip_record(struct survey *survey, const struct ledger_record *record, struct err *err)
 {
     const struct command_line *line = &survey->line;
-    const struct ledger_record *record =
-        &(struct ledger_record){.topic = line->record.topic,
-                                .partition = line->record.partition,
-                                .offset = line->record.offset};
     const struct shared_offset *row =
         shared_offsets_find(&survey->shared.offsets, record->topic, record->partition);
     int64_t at = ledger_inputs_find(&survey->inputs, record->topic, record->partition);
@@ -152,11 +146,92 @@ static bool skip_record(struct survey *survey, struct err *err)
                record->topic, (int)record->partition, record->offset);
     return !line->yes ||
            (row != NULL ? database_admin_skip(survey->database_admin, record, line->reason, err)
-                        : put_skip(survey, record, err));
+                        : moved_inputs_write(
+                              survey, &(struct move){.put = put_record, .arg = record}, err));
+}
+
+/* ---- a shared job without a ledger (G13, up to the bad record) ---- */
+
+static bool is_skipped(const void *arg, const struct survey_partition *partition)
+{
+    const struct ledger_record *record = arg;
+
+    return survey_is_read(NULL, partition) && partition->partition == record->partition &&
+           strcmp(partition->topic, record->topic) == 0;
+}
+
+static bool on_next_record(void *arg, struct survey_partition *partition,
+                           const rd_kafka_message_t *message, struct err *)
+{
+    *(int64_t *)arg = message->offset;
+    partition->until = message->offset + 1;
+    return true;
+}
+
+/* Only the record that the job reads next can be passed without others. */
+static bool check_is_next(struct survey *survey, struct survey_partition *input,
+                          const struct ledger_record *record, struct err *err)
+{
+    int64_t next = -1;
+
+    if (!input->mark.ours || input->mark.text.hold == MARK_ALONE) {
+        return err_set(err, ERR_DECISION, 0, "group '%s' has no mark of a shared job at %s[%d]: %s",
+                       survey->config->group_id, record->topic, (int)record->partition,
+                       advice_command("mend").text);
+    }
+    if (input->is_other) {
+        return err_set(err, ERR_DECISION, 0, "%s isn't the topic that the job has read: %s",
+                       record->topic, advice_command("forget --input %s", record->topic).text);
+    }
+    if (!check_not_processed(survey, record, input->mark.offset, err) ||
+        !survey_ask_span(survey, SIDE_INPUTS, OFFSET_LAST_STABLE, err)) {
+        return false;
+    }
+    input->from = input->mark.offset;
+    input->until = input->from < input->log[OFFSET_LOG_START] ? 0 : input->log[OFFSET_LAST_STABLE];
+    return survey_read(survey, SIDE_INPUTS, CLIENT_INPUT, on_next_record, &next, err) &&
+           (next == record->offset ||
+            err_set(err, ERR_USAGE, 0,
+                    "%s[%d] offset %" PRId64 " isn't the job's next record: it goes on at offset "
+                    "%" PRId64 ". Without a ledger, only that one can be skipped. Start the job, "
+                    "and run the command with which it stops",
+                    record->topic, (int)record->partition, record->offset, input->mark.offset));
+}
+
+static bool skip_in_group(struct survey *survey, const struct ledger_record *record,
+                          struct err *err)
+{
+    struct survey_partition *input;
+
+    if (!survey_ask_topics(survey, err)) {
+        return false;
+    }
+    survey_keep(survey, SIDE_INPUTS, is_skipped, record);
+    input = survey_find(survey, SIDE_INPUTS, record->topic, record->partition);
+    if (input == NULL) {
+        return err_set(err, ERR_USAGE, 0, "the job doesn't read %s[%d]", record->topic,
+                       (int)record->partition);
+    }
+    if (!(survey->line.yes ? shared_marks_ask_at_rest(survey, err)
+                           : survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err)) ||
+        !check_is_next(survey, input, record, err)) {
+        return false;
+    }
+    input->to = record->offset + 1;
+    answer_add(&survey->answer,
+               "%s[%d] offset %" PRId64 " is given up: group '%s' goes on after it. Without a "
+               "ledger it gets no dead letter, and the reason isn't kept. For dead letters, set "
+               "on.bad.record = set-aside instead.",
+               record->topic, (int)record->partition, record->offset, survey->config->group_id);
+    answer_count_add(&survey->answer.lost, 1);
+    return !survey->line.yes ||
+           moved_inputs_write(survey, &(struct move){.marks = MARKS_FREE}, err);
 }
 
 static bool run_skip(struct survey *survey, struct err *err)
 {
+    const struct ledger_record record = command_line_record(&survey->line.record);
+
     if (survey->line.record.topic[0] == '\0' && survey->line.row_batch == 0) {
         return jump_run(survey, err);
     }
@@ -165,13 +240,14 @@ static bool run_skip(struct survey *survey, struct err *err)
                    ? err_set(err, ERR_USAGE, 0,
                              "several processes share this job, so no batch of it waits. If the "
                              "job stops at a row, its message has the command, with --record")
-                   : survey_ask_shared(survey, err) && skip_record(survey, err);
+                   : survey_ask_shared(survey, err) && skip_record(survey, &record, err);
     }
     if (survey->line.row_batch > 0) {
         return survey_open_ledger(survey, err) && skip_row(survey, err);
     }
     return survey_open_ledger_if_any(survey, err) &&
-           (survey->ledger == NULL ? shared_marks_skip(survey, err) : skip_record(survey, err));
+           (survey->ledger == NULL ? skip_in_group(survey, &record, err)
+                                   : skip_record(survey, &record, err));
 }
 
 int cmd_skip(int argc, char **argv)

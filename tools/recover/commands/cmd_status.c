@@ -146,7 +146,7 @@ static bool ask_ages(const struct config *config, struct ledger *ledger, char **
 }
 
 static bool print_status(const struct command_line *line, struct config *config,
-                         const struct ledger_view *view, struct err *err)
+                         const struct ledger_view *view, int64_t *, struct err *err)
 {
     bool shows_members = config != NULL && config->group_share && !line->json;
     struct ledger *ledger = NULL;
@@ -166,16 +166,5 @@ static bool print_status(const struct command_line *line, struct config *config,
 
 int cmd_status(int argc, char **argv)
 {
-    struct command_line arguments;
-    struct config *config = NULL;
-    struct ledger_view view;
-    struct err err = {0};
-    bool good;
-
-    command_line_parse(argc, argv, &USAGE, &arguments);
-    good = command_line_open(&arguments, &config, &view, &err) &&
-           print_status(&arguments, config, &view, &err);
-    ledger_view_close(&view);
-    config_free(config);
-    return good ? 0 : command_line_failed(&err);
+    return command_line_run(argc, argv, &USAGE, print_status);
 }

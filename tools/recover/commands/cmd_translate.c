@@ -175,9 +175,8 @@ static bool add_topic(struct translating *it, const char *topic, struct err *err
     return ok;
 }
 
-static bool is_chosen(const void *arg, const struct survey_partition *partition)
+static bool is_chosen(const void *, const struct survey_partition *partition)
 {
-    (void)arg;
     return partition->own != NULL;
 }
 

@@ -6,7 +6,6 @@
 #include "ledger/ledger_verify.h"
 
 #include <stdio.h>
-#include <stdlib.h>
 
 struct output {
     bool json;
@@ -32,13 +31,15 @@ static const struct command_line_usage USAGE = {
         "looked at.",
 };
 
-static bool verify_ledger(const char *path, bool json, int64_t *count_out, struct err *err)
+static bool verify_ledger(const struct command_line *line, struct config *,
+                          const struct ledger_view *view, int64_t *count_out, struct err *err)
 {
+    const bool json = line->json;
     struct output output = {.json = json};
     struct ledger *ledger = NULL;
     bool good;
 
-    if (!ledger_open_to_read(path, &ledger, err)) {
+    if (!ledger_open_to_read(view->path, &ledger, err)) {
         return false;
     }
     if (json) {
@@ -56,20 +57,5 @@ static bool verify_ledger(const char *path, bool json, int64_t *count_out, struc
 
 int cmd_verify(int argc, char **argv)
 {
-    struct command_line arguments;
-    struct config *config;
-    struct ledger_view view;
-    struct err err = {0};
-    int64_t count = 0;
-    bool good;
-
-    command_line_parse(argc, argv, &USAGE, &arguments);
-    good = command_line_open(&arguments, &config, &view, &err) &&
-           verify_ledger(view.path, arguments.json, &count, &err);
-    ledger_view_close(&view);
-    config_free(config);
-    if (!good) {
-        return command_line_failed(&err);
-    }
-    return count == 0 ? 0 : EXIT_NOT_SO;
+    return command_line_run(argc, argv, &USAGE, verify_ledger);
 }

@@ -303,11 +303,7 @@ static void report_text(const struct compare *compare)
 static void json_member(const char *name, const char *text)
 {
     printf(",\"%s\":", name);
-    if (text == NULL) {
-        fputs("null", stdout);
-    } else {
-        answer_print_json_text(stdout, text);
-    }
+    answer_print_json_text(stdout, text);
 }
 
 static void json_list(const struct strlist *list)

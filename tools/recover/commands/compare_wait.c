@@ -86,8 +86,7 @@ static bool compare_read_newest(struct compare *compare, event_found found, void
     struct survey *survey = compare->survey;
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
 
-    if (!survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
-        !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err)) {
+    if (!survey_ask_span(survey, SIDE_INPUTS, OFFSET_LOG_END, err)) {
         return false;
     }
     for (size_t i = 0; i < inputs->count; i++) {
@@ -178,7 +177,7 @@ struct proof {
     struct strlist prefixes; /* of all events. One proves nothing for another connector */
 };
 
-static void proof_note(void *arg, struct survey_partition *partition, const struct change *change)
+static void proof_note(void *arg, struct survey_partition *, const struct change *change)
 {
     struct proof *proof = arg;
     const struct change_source *source = change_source(change);
@@ -186,7 +185,6 @@ static void proof_note(void *arg, struct survey_partition *partition, const stru
     const struct source_position at = {.time_ms = change->record->timestamp_ms,
                                        .order = source->position.at.order};
 
-    (void)partition;
     proof->has_records = true;
     strlist_add_once(&proof->prefixes, mem_text(connector));
     if (proof->highest_xid == 0 || xid_is_newer(&proof->looked, source->xid, proof->highest_xid)) {
@@ -384,8 +382,7 @@ bool compare_check_read(struct compare *compare, struct err *err)
     const struct survey_partition *behind;
     int64_t lag;
 
-    return survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) &&
-           survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err) &&
+    return survey_ask_span(survey, SIDE_INPUTS, OFFSET_LOG_END, err) &&
            survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err) &&
            compare_ask_lag(compare, &lag, &behind, err) &&
            (behind == NULL ||
@@ -418,8 +415,7 @@ bool compare_await_job(struct compare *compare, struct err *err)
     if (compare_needs_stopped_job(compare)) {
         return compare_check_read(compare, err);
     }
-    if (!survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
-        !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err)) {
+    if (!survey_ask_span(survey, SIDE_INPUTS, OFFSET_LOG_END, err)) {
         return false;
     }
     for (;;) {
@@ -476,12 +472,11 @@ bool compare_await_commit(struct compare *compare, struct err *err)
     return true;
 }
 
-static void newest_note(void *arg, struct survey_partition *partition, const struct change *change)
+static void newest_note(void *arg, struct survey_partition *, const struct change *change)
 {
     struct compare *compare = arg;
     const struct change_source *source = change_source(change);
 
-    (void)partition;
     if (source->lsn > compare->newest_lsn) {
         compare->newest_lsn = source->lsn;
     }

@@ -125,8 +125,7 @@ static bool jump_choose_targets(struct survey *survey, struct err *err)
                    "--to-time is in the future. Only records that exist now are skipped.");
     }
     ok = moved_inputs_choose(survey, true, err) &&
-         survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) &&
-         survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err) &&
+         survey_ask_span(survey, SIDE_INPUTS, OFFSET_LOG_END, err) &&
          survey_ask_log(survey, SIDE_INPUTS, OFFSET_LAST_STABLE, err);
 
     for (size_t i = 0; ok && i < inputs->count; i++) {

@@ -25,6 +25,7 @@
 #include "job/sharing/last_copies.h"
 #include "kafka/record_headers.h"
 #include "kafka/route.h"
+#include "recover/survey/moved_inputs.h"
 #include "recover/survey/shared_database.h"
 #include "recover/survey/shared_marks.h"
 
@@ -93,7 +94,7 @@ static bool is_reached(const void *arg, const struct survey_partition *output)
 }
 
 static bool on_copy(void *arg, struct survey_partition *output, const rd_kafka_message_t *message,
-                    struct err *err)
+                    struct err *)
 {
     struct last_search *it = arg;
     const struct survey *survey = it->survey;
@@ -101,7 +102,6 @@ static bool on_copy(void *arg, struct survey_partition *output, const rd_kafka_m
     const struct survey_partition *input;
     struct provenance provenance;
 
-    (void)err;
     if (!record_headers_provenance(message, &provenance) ||
         strcmp(provenance.job, survey->job) != 0) {
         return true;
@@ -175,14 +175,13 @@ static bool read_copies(struct last_search *it, struct err *err)
 
 /* The first record that the job would copy now. */
 static bool on_next(void *arg, struct survey_partition *input, const rd_kafka_message_t *message,
-                    struct err *err)
+                    struct err *)
 {
     struct last_search *it = arg;
     const struct survey_side *outputs = &it->survey->partitions[SIDE_OUTPUTS];
     size_t index = input_index(it->survey, input);
     char **doubt = &it->doubts[index];
 
-    (void)err;
     input->until = message->offset + 1;
     for (size_t o = 0; o < outputs->count && *doubt == NULL; o++) {
         const struct survey_partition *output = &outputs->items[o];
@@ -212,8 +211,7 @@ static bool prove_copies(struct last_search *it, struct err *err)
                                ? OFFSET_LAST_STABLE
                                : OFFSET_LOG_END;
 
-    if (!survey_ask_log(it->survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
-        !survey_ask_log(it->survey, SIDE_INPUTS, end, err)) {
+    if (!survey_ask_span(it->survey, SIDE_INPUTS, end, err)) {
         return false;
     }
     for (size_t i = 0; i < inputs->count; i++) {
@@ -381,7 +379,7 @@ static bool choose_offsets(struct survey *survey, bool is_new, size_t *count_out
 
 static bool write_marks(struct survey *survey, size_t count, struct err *err)
 {
-    return shared_marks_write(survey, err) &&
+    return moved_inputs_write(survey, &(struct move){.marks = MARKS_FREE}, err) &&
            (survey->ledger == NULL ||
             ledger_event(survey->ledger, EVENT_OPERATOR, 0, survey_wall_ms(), err,
                          "the job goes on at %zu offsets of its group that had no mark", count));

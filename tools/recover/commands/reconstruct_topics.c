@@ -10,7 +10,6 @@
 #include "recover/survey/losses.h"
 
 #include <inttypes.h>
-#include <string.h>
 
 static void rewind_add(struct buffer *targets, const struct evidence_input *input, int64_t to)
 {

@@ -119,12 +119,11 @@ static bool ends_with(const struct replay_copied *copied, const rd_kafka_message
 }
 
 static bool on_original(void *arg, struct survey_partition *input,
-                        const rd_kafka_message_t *message, struct err *err)
+                        const rd_kafka_message_t *message, struct err *)
 {
     const struct replay *replay = arg;
     const struct survey_side *sides = replay->survey->partitions;
 
-    (void)err;
     for (size_t i = 0; i < sides[SIDE_OUTPUTS].count; i++) {
         struct replay_gap *gap = replay_gap(replay, (size_t)(input - sides[SIDE_INPUTS].items), i);
 

@@ -93,9 +93,8 @@ static void origin_of(void *arg, const void *cookie, struct record_origin *origi
     relay_origin(sender->relay, cookie, origin_out);
 }
 
-static void release(void *arg, void *cookie)
+static void release(void *, void *cookie)
 {
-    (void)arg;
     rd_kafka_message_destroy(cookie);
 }
 

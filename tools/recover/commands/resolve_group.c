@@ -10,13 +10,11 @@
 
 #include <inttypes.h>
 #include <stdio.h>
-#include <string.h>
 
 enum { BELOW_PLACE = 1000 }; /* the service reads as far back (O4, the missing mark) */
 
-static bool is_known(const void *arg, const struct survey_partition *partition)
+static bool is_known(const void *, const struct survey_partition *partition)
 {
-    (void)arg;
     return partition->input != NULL && partition->is_there;
 }
 
@@ -29,10 +27,8 @@ static bool do_outputs_tell(struct survey *survey, bool *told_out, struct err *e
                                  .definition = &survey->batch.definition,
                                  .committed = true,
                                  .below = BELOW_PLACE};
-    bool ok;
+    bool ok = evidence_scan_read(&scan, err);
 
-    memcpy(scan.uuid, ledger_identity(survey->ledger)->uuid, UUID_SIZE);
-    ok = evidence_scan_read(&scan, err);
     *told_out = ok && scan.evidence.records > 0;
     evidence_scan_deinit(&scan);
     return ok;

@@ -112,8 +112,7 @@ static bool find_outputs(struct resolving *it, struct err *err)
     /* R3, the settle wait: now all that the dead process had sent has arrived */
     survey_settle(survey);
     survey_keep(survey, SIDE_OUTPUTS, is_reached, &it->outputs);
-    if (!survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_START, err) ||
-        !survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err)) {
+    if (!survey_ask_span(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err)) {
         return false;
     }
     for (size_t i = 0; i < it->outputs.count; i++) {

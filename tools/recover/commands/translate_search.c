@@ -29,8 +29,7 @@ static int64_t input_end(const struct survey *survey, const struct translate_par
 
 static bool ask_inputs(const struct translating *it, struct err *err)
 {
-    if (!survey_ask_log(it->survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
-        !survey_ask_log(it->survey, SIDE_INPUTS, OFFSET_LOG_END, err) ||
+    if (!survey_ask_span(it->survey, SIDE_INPUTS, OFFSET_LOG_END, err) ||
         !survey_ask_log(it->survey, SIDE_INPUTS, OFFSET_LAST_STABLE, err)) {
         return false;
     }

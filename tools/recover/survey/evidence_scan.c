@@ -190,6 +190,7 @@ static bool read_all(struct evidence_scan *scan, enum offset_kind end, struct er
                           is_enough, scan, err);
     for (size_t i = 0; i < outputs->count; i++) {
         scan->evidence.outputs[i].lost &= !is_enough(scan, &outputs->items[i]);
+        scan->has_lost |= scan->evidence.outputs[i].lost;
     }
     return ok;
 }
@@ -225,12 +226,14 @@ bool evidence_scan_read(struct evidence_scan *scan, struct err *err)
     enum offset_kind end = scan->committed ? OFFSET_LAST_STABLE : OFFSET_LOG_END;
     size_t count;
 
+    if (scan->survey->ledger != NULL) {
+        memcpy(scan->uuid, ledger_identity(scan->survey->ledger)->uuid, UUID_SIZE);
+    }
     survey_keep(scan->survey, SIDE_OUTPUTS, is_evidence, scan->definition);
     count = scan->survey->partitions[SIDE_OUTPUTS].count;
     scan->lowest = mem_array(count, sizeof(*scan->lowest));
     last_copies_init(&scan->last, scan->survey->partitions[SIDE_INPUTS].count);
     evidence_init(&scan->evidence, count);
-    return survey_ask_log(scan->survey, SIDE_OUTPUTS, OFFSET_LOG_START, err) &&
-           survey_ask_log(scan->survey, SIDE_OUTPUTS, end, err) && read_all(scan, end, err) &&
+    return survey_ask_span(scan->survey, SIDE_OUTPUTS, end, err) && read_all(scan, end, err) &&
            (scan->reads_once || read_again(scan, end, err));
 }

@@ -19,7 +19,7 @@ struct evidence_scan_set_aside {
 struct evidence_scan {
     struct survey *survey;
     const struct definition *definition;
-    char uuid[UUID_SIZE]; /* or its first 12 digits; "" = take those of the first record */
+    char uuid[UUID_SIZE]; /* without a ledger: its uuid; "" = 12 digits of the first record */
     bool committed;       /* read committed records only */
     bool reads_once;      /* without the settle wait */
     int64_t below;        /* begin so far below the ledger's places */
@@ -29,6 +29,7 @@ struct evidence_scan {
     /* What was found: */
     struct evidence evidence; /* its outputs are the survey's */
     int64_t *lowest;          /* beside them: our lowest batch; INT64_MAX = none */
+    bool has_lost;            /* one of them is `lost` */
     int64_t newer;            /* records of batches that the ledger hasn't settled */
     struct last_copies last;  /* beside the survey's inputs; not proved yet */
     struct evidence_scan_set_aside *set_aside;

@@ -7,9 +7,8 @@
 #include <string.h>
 
 /* What a lost output had lies between `from` and `until`. */
-static bool is_lost(const void *arg, const struct survey_partition *partition)
+static bool is_lost(const void *, const struct survey_partition *partition)
 {
-    (void)arg;
     return partition->from < partition->until;
 }
 

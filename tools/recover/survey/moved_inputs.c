@@ -79,11 +79,10 @@ struct cut_search {
 };
 
 static bool on_input(void *arg, struct survey_partition *partition,
-                     const rd_kafka_message_t *message, struct err *err)
+                     const rd_kafka_message_t *message, struct err *)
 {
     const struct cut_search *search = arg;
 
-    (void)err;
     if (rd_kafka_message_leader_epoch(message) <= partition->input->leader_epoch) {
         search->found_own[partition - search->partitions] = true;
     } else if (message->offset < partition->to) {
@@ -104,8 +103,7 @@ bool moved_inputs_find_cut(struct survey *survey, struct err *err)
     struct survey_side *partitions = &survey->partitions[SIDE_INPUTS];
     struct cut_search search = {.partitions = partitions->items,
                                 .found_own = mem_array(partitions->count, sizeof(bool))};
-    bool ok = survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) &&
-              survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_END, err);
+    bool ok = survey_ask_span(survey, SIDE_INPUTS, OFFSET_LOG_END, err);
 
     for (size_t i = 0; i < partitions->count; i++) {
         struct survey_partition *partition = &partitions->items[i];

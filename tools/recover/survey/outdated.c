@@ -202,7 +202,6 @@ static bool inquiry_ask_outputs(struct inquiry *inquiry, struct err *err)
                                .definition = &definition,
                                .committed = survey->config->delivery == DELIVERY_TRANSACTIONAL,
                                .reads_once = true};
-    memcpy(inquiry->scan.uuid, ledger_identity(survey->ledger)->uuid, UUID_SIZE);
     is_read = survey_define(survey, &definition, &why) && evidence_scan_read(&inquiry->scan, &why);
     inquiry->scan.definition = NULL;
     definition_deinit(&definition);

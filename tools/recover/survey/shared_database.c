@@ -36,8 +36,7 @@ static bool wanting_choose(struct wanting *wanting, bool want, struct err *err)
     }
     for (size_t i = 0; i < survey->line.offset_count; i++) {
         const struct command_line_offset *given = &survey->line.offsets[i];
-        const struct ledger_record which = {
-            .topic = given->topic, .partition = given->partition, .offset = given->offset};
+        const struct ledger_record which = command_line_record(given);
         int64_t before = wanting->records;
 
         if (!database_admin_choose(survey->database_admin, &which, want, wanting_take, wanting,
@@ -91,7 +90,8 @@ bool shared_retry(struct survey *survey, struct err *err)
 
 /* ---- forget ---- */
 
-static struct shared_offset row_at(const struct survey_partition *partition, int64_t offset)
+void shared_add_offset(struct shared_offsets *offsets, const struct survey_partition *partition,
+                       int64_t offset)
 {
     struct shared_offset row = {.topic = (char *)(uintptr_t)partition->topic,
                                 .partition = partition->partition,
@@ -99,22 +99,7 @@ static struct shared_offset row_at(const struct survey_partition *partition, int
                                 .first_unsent = -1};
 
     memcpy(row.topic_id, survey_topic_id(partition), strlen(survey_topic_id(partition)));
-    return row;
-}
-
-void shared_add_offset(struct shared_offsets *offsets, const struct survey_partition *partition,
-                       int64_t offset)
-{
-    const struct shared_offset row = row_at(partition, offset);
-
     (void)shared_offsets_put(offsets, &row);
-}
-
-static bool is_forgotten(const void *arg, const struct survey_partition *partition)
-{
-    const struct survey *survey = arg;
-
-    return partition->is_there && strcmp(partition->topic, survey->line.input) == 0;
 }
 
 /* Where brokers tell no topic id, the person's word counts. */
@@ -139,7 +124,8 @@ bool shared_forget(struct survey *survey, struct shared_offsets *offsets, struct
     if (!survey_ask_shared(survey, err) || !survey_ask_topics_for(survey, ON_ANY_CLUSTER, err)) {
         return false;
     }
-    survey_keep(survey, SIDE_INPUTS, is_forgotten, survey);
+    survey_keep(survey, SIDE_INPUTS, survey_is_read, NULL);
+    survey_keep(survey, SIDE_INPUTS, survey_is_of_topic, topic);
     if (!shared_offsets_have_topic(&survey->shared.offsets, topic)) {
         return err_set(err, ERR_USAGE, 0, "the job has never read a topic '%s'", topic);
     }
@@ -230,14 +216,14 @@ static void reconcile_partition(struct survey *survey, struct survey_partition *
     const struct shared_offset *old =
         shared_offsets_find(&survey->shared.offsets, partition->topic, partition->partition);
     int64_t was = database_offset(survey, partition);
-    struct shared_offset row =
-        row_at(partition, survey->line.to_last_copied ? was : partition->mark.offset);
+    const struct shared_offset row = {
+        .next_offset = survey->line.to_last_copied ? was : partition->mark.offset,
+        .first_unsent = old == NULL ? -1 : old->first_unsent};
 
     reconcile_tell(survey, partition, was, row.next_offset);
     if (old == NULL || row.next_offset != was) {
         shared_add_offset(moved, partition, row.next_offset);
     }
-    row.first_unsent = old == NULL ? -1 : old->first_unsent;
     partition->to = shared_offset_claim(&row, -1);
 }
 

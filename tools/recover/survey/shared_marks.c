@@ -1,11 +1,9 @@
 #include "recover/survey/shared_marks.h"
 
-#include "base/advice.h"
 #include "base/wait.h"
 #include "job/core/transaction.h"
 #include "job/runtime/runtime.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -152,88 +150,4 @@ bool shared_marks_accept_outputs(struct survey *survey, struct err *err)
         shared_marks_drop_outputs(survey, &inputs->items[i], false);
     }
     return shared_marks_write(survey, err);
-}
-
-/* ---- skip ---- */
-
-static bool is_skipped(const void *arg, const struct survey_partition *partition)
-{
-    const struct command_line_offset *record = arg;
-
-    return survey_is_read(NULL, partition) && partition->partition == record->partition &&
-           strcmp(partition->topic, record->topic) == 0;
-}
-
-static bool on_next_record(void *arg, struct survey_partition *partition,
-                           const rd_kafka_message_t *message, struct err *err)
-{
-    (void)err;
-    *(int64_t *)arg = message->offset;
-    partition->until = message->offset + 1;
-    return true;
-}
-
-/* Only the record that the job reads next can be passed without others. */
-static bool check_is_next(struct survey *survey, struct survey_partition *input, struct err *err)
-{
-    const struct command_line_offset *record = &survey->line.record;
-    int64_t next = -1;
-
-    if (!input->mark.ours || input->mark.text.hold == MARK_ALONE) {
-        return err_set(err, ERR_DECISION, 0, "group '%s' has no mark of a shared job at %s[%d]: %s",
-                       survey->config->group_id, record->topic, (int)record->partition,
-                       advice_command("mend").text);
-    }
-    if (input->is_other) {
-        return err_set(err, ERR_DECISION, 0, "%s isn't the topic that the job has read: %s",
-                       record->topic, advice_command("forget --input %s", record->topic).text);
-    }
-    if (record->offset < input->mark.offset) {
-        return err_set(err, ERR_USAGE, 0,
-                       "%s[%d] offset %" PRId64
-                       " was processed; the job goes on at offset %" PRId64,
-                       record->topic, (int)record->partition, record->offset, input->mark.offset);
-    }
-    if (!survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err) ||
-        !survey_ask_log(survey, SIDE_INPUTS, OFFSET_LAST_STABLE, err)) {
-        return false;
-    }
-    input->from = input->mark.offset;
-    input->until = input->from < input->log[OFFSET_LOG_START] ? 0 : input->log[OFFSET_LAST_STABLE];
-    return survey_read(survey, SIDE_INPUTS, CLIENT_INPUT, on_next_record, &next, err) &&
-           (next == record->offset ||
-            err_set(err, ERR_USAGE, 0,
-                    "%s[%d] offset %" PRId64 " isn't the job's next record: it goes on at offset "
-                    "%" PRId64 ". Without a ledger, only that one can be skipped. Start the job, "
-                    "and run the command with which it stops",
-                    record->topic, (int)record->partition, record->offset, input->mark.offset));
-}
-
-bool shared_marks_skip(struct survey *survey, struct err *err)
-{
-    const struct command_line_offset *record = &survey->line.record;
-    struct survey_partition *input;
-
-    if (!survey_ask_topics(survey, err)) {
-        return false;
-    }
-    survey_keep(survey, SIDE_INPUTS, is_skipped, record);
-    input = survey_find(survey, SIDE_INPUTS, record->topic, record->partition);
-    if (input == NULL) {
-        return err_set(err, ERR_USAGE, 0, "the job doesn't read %s[%d]", record->topic,
-                       (int)record->partition);
-    }
-    if (!(survey->line.yes ? shared_marks_ask_at_rest(survey, err)
-                           : survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err)) ||
-        !check_is_next(survey, input, err)) {
-        return false;
-    }
-    input->to = record->offset + 1;
-    answer_add(&survey->answer,
-               "%s[%d] offset %" PRId64 " is given up: group '%s' goes on after it. Without a "
-               "ledger it gets no dead letter, and the reason isn't kept. For dead letters, set "
-               "on.bad.record = set-aside instead.",
-               record->topic, (int)record->partition, record->offset, survey->config->group_id);
-    answer_count_add(&survey->answer.lost, 1);
-    return !survey->line.yes || shared_marks_write(survey, err);
 }

@@ -24,8 +24,4 @@ void shared_marks_drop_outputs(struct survey *survey, struct survey_partition *i
  * again. */
 MUST_CHECK bool shared_marks_accept_outputs(struct survey *survey, struct err *err);
 
-/* skip --record without a ledger: moves the group's offset past the record (G13, up to the bad
- * record). */
-MUST_CHECK bool shared_marks_skip(struct survey *survey, struct err *err);
-
 #endif

@@ -258,6 +258,10 @@ void survey_settle(const struct survey *survey);
 MUST_CHECK bool survey_ask_log(struct survey *survey, enum side side, enum offset_kind kind,
                                struct err *err);
 
+/* The same for OFFSET_LOG_START, and then for `end`. */
+MUST_CHECK bool survey_ask_span(struct survey *survey, enum side side, enum offset_kind end,
+                                struct err *err);
+
 /* Fills the inputs' log[OFFSET_AT_TIME] for --to-time. `passes_older`: as in struct time_search. */
 MUST_CHECK bool survey_ask_to_time(struct survey *survey, bool passes_older, struct err *err);
 

@@ -60,6 +60,12 @@ bool survey_ask_log(struct survey *survey, enum side side, enum offset_kind kind
     return ask_log(survey, side, kind, survey->config->start_ms, false, err);
 }
 
+bool survey_ask_span(struct survey *survey, enum side side, enum offset_kind end, struct err *err)
+{
+    return survey_ask_log(survey, side, OFFSET_LOG_START, err) &&
+           survey_ask_log(survey, side, end, err);
+}
+
 bool survey_ask_to_time(struct survey *survey, bool passes_older, struct err *err)
 {
     return ask_log(survey, SIDE_INPUTS, OFFSET_AT_TIME, survey->line.to_time_ms, passes_older, err);
@@ -70,8 +76,7 @@ bool survey_ask_stable(struct survey *survey, struct err *err)
     const struct survey_side *partitions = &survey->partitions[SIDE_OUTPUTS];
     struct wait wait;
 
-    if (!survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_START, err) ||
-        !survey_ask_log(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err)) {
+    if (!survey_ask_span(survey, SIDE_OUTPUTS, OFFSET_LOG_END, err)) {
         return false;
     }
     wait_init(&wait, &survey->patience);

@@ -20,7 +20,6 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
-#include <string.h>
 
 static bool marks_lack_batch(struct survey *survey, enum group_offsets_reading reading,
                              bool *lack_out, struct err *err)
@@ -50,10 +49,8 @@ static bool outputs_lack_batch(struct survey *survey, bool *lack_out, struct err
     const struct survey_side *outputs = &survey->partitions[SIDE_OUTPUTS];
     const struct batch *batch = &survey->batch;
     struct evidence_scan scan = {.survey = survey, .definition = &batch->definition};
-    bool ok;
+    bool ok = evidence_scan_read(&scan, err);
 
-    memcpy(scan.uuid, ledger_identity(survey->ledger)->uuid, UUID_SIZE);
-    ok = evidence_scan_read(&scan, err);
     *lack_out = ok && scan.evidence.batch < batch->number && batch->progress_count == 0;
     for (size_t i = 0; *lack_out && i < outputs->count; i++) {
         const struct survey_partition *output = &outputs->items[i];
