@@ -331,6 +331,9 @@ bool check_rows(struct config *config, FILE *out, struct err *err)
     if (config->database == NULL || config->output_table == NULL) {
         return err_set(err, ERR_SETTINGS, 0, "--check=rows needs output.table and output.database");
     }
+    if (config->table.route != NULL) {
+        return err_set(err, ERR_SETTINGS, 0, "--check=rows can't go with output.table.route");
+    }
     ok = check_open(&it.check, config, false, out, err) && rows_check_open(&it, err) &&
          rows_check_all(&it, err);
     fflush(out);

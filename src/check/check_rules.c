@@ -143,8 +143,24 @@ static bool rules_sample(struct rules *rules, struct err *err)
 
 /* ---- the tables ---- */
 
+static bool rules_try_ddl(struct rules *rules, struct target *target, struct err *err)
+{
+    const struct targets *targets = output_table_targets(rules->pipeline->table);
+    bool ok = database_admin_judge_ddl(rules->admin, rules->pipeline, target, err);
+
+    if (ok && target->def == NULL && target->claim != CLAIM_REFUSED &&
+        targets->config->table.create_tables && rules->may_create) {
+        char *statement = target_statement(targets, target);
+
+        check_say(rules->check, "table", target->name, "will be created: %s", statement);
+        ok = database_admin_try_create(rules->admin, target, statement, err);
+        free(statement);
+    }
+    return ok;
+}
+
 /* After RUN_NEEDS_DDL: as staging_mend, but PostgreSQL keeps nothing. */
-static bool rules_assume_ddl(struct rules *rules, struct target *target, struct err *err)
+static bool rules_assume_ddl(struct rules *rules, const struct target *tried, struct err *err)
 {
     struct targets *targets = output_table_targets(rules->pipeline->table);
     bool ok = table_check_new_keys(&rules->check->metadata, targets, err);
@@ -152,13 +168,9 @@ static bool rules_assume_ddl(struct rules *rules, struct target *target, struct 
     if (!ok || rules->admin == NULL) {
         return ok && output_table_run_ddl(rules->pipeline->table, 0, err);
     }
-    ok = database_admin_judge_ddl(rules->admin, rules->pipeline, target, err);
-    if (ok && target->def == NULL && targets->config->table.create_tables && rules->may_create) {
-        char *statement = target_statement(targets, target);
-
-        check_say(rules->check, "table", target->name, "will be created: %s", statement);
-        ok = database_admin_try_create(rules->admin, target, statement, err);
-        free(statement);
+    for (size_t i = 0; ok && i < targets->count; i++) {
+        ok = (targets->items[i] != tried && !targets->items[i]->needs_ddl) ||
+             rules_try_ddl(rules, targets->items[i], err);
     }
     return ok && database_columns_assume_created(rules->pipeline, err);
 }
@@ -184,7 +196,9 @@ static bool rules_attempt(struct rules *rules, const struct target *table, struc
     }
     target = targets_find(output_table_targets(rules->pipeline->table), table->topics.items[0]);
     if (rules->admin != NULL &&
-        !database_admin_load_target(rules->admin, rules->pipeline, target, err)) {
+        !(table == rules->tables->unrouted
+              ? database_admin_load_tables(rules->admin, rules->pipeline, err)
+              : database_admin_load_target(rules->admin, rules->pipeline, target, err))) {
         return false;
     }
     for (bool is_due = rules->run.limit > rules->run.forced; is_due;) {
@@ -196,7 +210,8 @@ static bool rules_attempt(struct rules *rules, const struct target *table, struc
             return false;
         }
     }
-    if (target->def == NULL && rules->admin != NULL && !rules->lines.config.table.create_tables) {
+    if (target->def == NULL && target_is_ours(target) && rules->admin != NULL &&
+        !rules->lines.config.table.create_tables) {
         return database_columns_refuse(rules->tables, target, err);
     }
     return true;
@@ -305,7 +320,10 @@ void check_rules(struct check *check, bool may_create)
     if (!ok) {
         rules_tell(&rules, err.text);
     }
-    for (size_t i = 0; ok && i < rules.tables->count; i++) {
+    if (ok && rules.tables->unrouted != NULL && rules.tables->unrouted->topics.count > 0) {
+        rules_try_table(&rules, rules.tables->unrouted); /* one sample for all routes */
+    }
+    for (size_t i = 0; ok && rules.tables->unrouted == NULL && i < rules.tables->count; i++) {
         if (rules.tables->items[i]->topics.count > 0) {
             rules_try_table(&rules, rules.tables->items[i]);
         }

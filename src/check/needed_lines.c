@@ -14,7 +14,7 @@
 static const char *const NAMES[] = {
     "output.table.exclude", "output.table.include",  "output.table.rename", "output.table.types",
     "output.table.key",     "output.table.deletes",  "output.table.upsert", "output.table.rules",
-    "output.create.tables", "output.create.columns",
+    "output.create.tables", "output.create.columns", "output.table.hash",
 };
 
 void needed_lines_init(struct needed_lines *lines, const struct config *config)

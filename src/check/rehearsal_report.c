@@ -32,7 +32,8 @@ void rehearsal_note(struct rehearsal *rehearsal, struct place place, const char 
 static void rehearsal_add_values(const struct rehearsal *rehearsal, const struct lookup_cell *cell,
                                  struct buffer *details)
 {
-    bool hides = rehearsal->settings->exclude != NULL || rehearsal->settings->include != NULL;
+    bool hides = rehearsal->settings->exclude != NULL || rehearsal->settings->include != NULL ||
+                 rehearsal->settings->hash != NULL;
 
     strbuf_add(details, ": the job has %s, the table %s",
                cell->want == LOOKUP_NOT_NULL ? "the default" : TEXT_SHOWN(cell->wanted),

@@ -92,8 +92,11 @@ static bool check_entries(const struct config *config, const char *name, const c
             why = is_rename ? "must have FIELD:COLUMN, with commas between" : "has an empty entry";
         } else if (strlist_has(&earlier, entry)) {
             why = "names a field twice";
+        } else if (list == config->table.hash && strchr(entry, '.') != NULL &&
+                   strncmp(entry, "$.", 2) != 0) {
+            why = "takes FIELD or a path like $.user.email. Each entry holds for all tables";
         } else {
-            why = entry_fault(entry, list == config->table.exclude);
+            why = entry_fault(entry, list == config->table.exclude || list == config->table.hash);
         }
     }
     strlist_deinit(&entries);
@@ -257,9 +260,17 @@ bool config_mapping_check(const struct config *config, struct err *err)
                        "says where these fields are",
                        config_row_origin(config, "output.table.key.fields"));
     }
+    if (table->hash != NULL && table->hash_secret == NULL) {
+        return err_set(
+            err, ERR_SETTINGS, 0,
+            "%s: output.table.hash needs a secret, or anybody could try values out. Put "
+            "a random text into a file, and set: output.table.hash.secret = ${file:PATH}",
+            config_row_origin(config, "output.table.hash"));
+    }
     return check_deletes(config, err) && check_types(config, err) &&
            check_entries(config, "output.table.rename", table->rename, err) &&
            check_entries(config, "output.table.exclude", table->exclude, err) &&
+           check_entries(config, "output.table.hash", table->hash, err) &&
            check_entries(config, "output.table.include", table->include, err) &&
            check_entries(config, "output.table.key.fields", table->key_fields, err);
 }

@@ -100,6 +100,7 @@ static const char BEGIN_ANEW_SQL[] =
     "DELETE FROM oncesink_batch;" DROP_STAGED_SQL "DELETE FROM oncesink_set_aside;"
     "DELETE FROM oncesink_refused_row;"
     "DELETE FROM oncesink_loss;"
+    "DELETE FROM oncesink_state WHERE kind IN ('routed', 'upserts');"
     "UPDATE oncesink_output SET committed_offset = 0;"
     "DELETE FROM oncesink_void_batches;"
     "INSERT INTO oncesink_void_batches SELECT 0, batch FROM oncesink_ledger WHERE batch > 0;"

@@ -113,6 +113,20 @@ bool ledger_state_find(struct ledger *ledger, const char *kind, const char *name
     return ledger_take_text(ledger, ledger_rows(ledger, err, SQL, kind, name), value_out, err);
 }
 
+bool ledger_state_each(struct ledger *ledger, const char *kind,
+                       void (*each)(void *arg, const char *name, const char *value), void *arg,
+                       struct err *err)
+{
+    sqlite3_stmt *row = ledger_rows(
+        ledger, err, "SELECT name, value FROM oncesink_state WHERE kind = ? ORDER BY name", kind);
+    bool ok = true;
+
+    while (ledger_next(ledger, row, &ok, err)) {
+        each(arg, ledger_text(row, 0), ledger_text(row, 1));
+    }
+    return ok;
+}
+
 bool ledger_state_put(struct ledger *ledger, const char *kind, const char *name, const char *value,
                       int64_t wall_ms, struct err *err)
 {

@@ -15,6 +15,18 @@
 /* This kind has a row for each topic that has been ledger.topic. No pattern may read one. */
 #define STATE_LEDGER_TOPIC "ledger_topic"
 
+/* This kind has a row for each table of the ledger that the job has created for a route, with the
+ * route's value. */
+#define STATE_ROUTE "route"
+
+/* This kind counts the records that routes have given to each table; "" counts the skipped ones. */
+#define STATE_ROUTED "routed"
+
+/* Calls `each` for the rows of a kind, by name. */
+MUST_CHECK bool ledger_state_each(struct ledger *ledger, const char *kind,
+                                  void (*each)(void *arg, const char *name, const char *value),
+                                  void *arg, struct err *err);
+
 /* The caller frees the value. NULL = there is none. */
 MUST_CHECK bool ledger_state_find(struct ledger *ledger, const char *kind, const char *name,
                                   char **value_out, struct err *err);

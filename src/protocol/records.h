@@ -59,7 +59,9 @@ struct input_record {
     int32_t leader_epoch;            /* −1 = unknown */
     enum record_fate fate : 8;       /* small, as there are many records */
     bool key_is_text, value_is_text; /* SQL has looked, and found no zero byte in it */
-    bool key_is_excluded;            /* it equals a value that exclusion_cut has removed */
+    bool key_is_excluded : 1;        /* it equals a value that exclusion_cut has removed */
+    bool key_needs_hash : 1;         /* it equals a value that hashing_apply has replaced */
+    bool is_hashed : 1;              /* by hashing_apply */
     /* 0 = key and value are the record's raw bytes; else records_raw has these, and SQL sees what
      * was made of them */
     uint32_t raw;

@@ -285,6 +285,11 @@ static bool tell_new_table(struct user_sql *sql, const char *table, int64_t wall
 {
     int64_t records = 0;
     bool anew = false;
+
+    if (sql->targets != NULL && sql->targets->unrouted != NULL) {
+        return true; /* a route gets its table with its first record */
+    }
+
     bool ok = ledger_has_begun_anew(sql->ledger, &anew, err) &&
               ledger_ask(sql->ledger, &records, err,
                          "SELECT sum(records) FROM oncesink_input WHERE topic = coalesce(?, topic)",

@@ -12,8 +12,9 @@
     (&(struct config){.output_table = (char[]){"copy_{table}"},                                    \
                       .table = {.names = TABLE_NAMES_SNAKE, .list = (char[]){text}}})
 
-#define SCOPE(list, text) (&(struct mapping_scope){CONFIG(list, text), TOPIC, NULL})
-#define PART(list, text)  (&(struct mapping_scope){CONFIG(list, text), TOPIC, "copy_all_lines"})
+#define SCOPE(list, text) (&(struct mapping_scope){CONFIG(list, text), TOPIC, NULL, NULL})
+#define PART(list, text)                                                                           \
+    (&(struct mapping_scope){CONFIG(list, text), TOPIC, "copy_all_lines", NULL})
 
 static void assert_name(char *name, const char *expected)
 {
@@ -79,7 +80,7 @@ static void an_entry_with_other_capitals_or_the_columns_spelling_is_misspelt(voi
 
 static void a_map_stays_right_and_bounded_if_names_are_data(void **state)
 {
-    struct field_map *map = field_map_new(CONFIG(exclude, "card"), &DIALECT_POSTGRES, TOPIC);
+    struct field_map *map = field_map_new(CONFIG(exclude, "card"), &DIALECT_POSTGRES, TOPIC, NULL);
 
     (void)state;
     for (int i = 0; i < 5000; i++) {
@@ -98,7 +99,7 @@ static void a_map_stays_right_and_bounded_if_names_are_data(void **state)
 static void a_path_into_a_field_payload_costs_no_check_of_each_record(void **state)
 {
     struct field_map *map =
-        field_map_new(CONFIG(exclude, "$.payload.card"), &DIALECT_POSTGRES, TOPIC);
+        field_map_new(CONFIG(exclude, "$.payload.card"), &DIALECT_POSTGRES, TOPIC, NULL);
 
     (void)state;
     assert_false(exclusion_may_misspell(map, "payload"));

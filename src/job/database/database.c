@@ -265,22 +265,19 @@ static bool database_ask_of_missing(struct database *database, struct err *err)
     const struct database_columns columns = database_columns(database);
     const struct batch *batch = &database->job->active.plan;
     struct targets *targets = output_table_targets(columns.pipeline->table);
+    size_t count;
+    struct target **list = targets_list(targets, &batch->definition, batch, &count);
+    bool ok = true;
 
-    for (size_t i = 0; targets != NULL && i < batch->range_count; i++) {
-        const uint32_t input = batch->ranges[i].input;
-        struct target *target = targets_find(targets, batch->definition.inputs[input].topic);
-
-        if (target->def != NULL || (i > 0 && input == batch->ranges[i - 1].input)) {
-            continue;
-        }
-        postgres_tables_invalidate(columns.tables);
-        if (!postgres_offset_had_table(columns.postgres, targets->config->job_name, &target->topics,
-                                       &target->has_upsert, err) ||
-            !database_columns_load_target(&columns, target, err)) {
-            return false;
+    for (size_t i = 0; ok && i < count; i++) {
+        if (list[i]->def == NULL && (list[i]->route == NULL || list[i]->was_created)) {
+            postgres_tables_invalidate(columns.tables);
+            ok = database_columns_ask_upsert(&columns, list[i], &list[i]->has_upsert, err) &&
+                 database_columns_load_target(&columns, list[i], err);
         }
     }
-    return true;
+    free((void *)list);
+    return ok;
 }
 
 static bool database_load_columns(struct database *database, void *arg, struct err *err)

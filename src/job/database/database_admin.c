@@ -275,6 +275,7 @@ bool database_admin_judge_ddl(struct database_admin *admin, struct pipeline *pip
             postgres_offset_find_tables(admin->postgres, &columns.is_shared, err)) &&
            output_table_judge_near_misses(pipeline->table, &catalog, err) &&
            database_columns_find_types(admin->postgres, &target->ddl, err) &&
+           database_columns_claim(&columns, target, err) &&
            (target->def != NULL || !admin->config->table.create_tables ||
             database_columns_check_new_table(&columns, target, err));
 }

@@ -2,7 +2,9 @@
 
 #include "base/log.h"
 #include "job/core/topics.h"
+#include "postgres/postgres_route.h"
 #include "table/def/table_form.h"
+#include "table/target/routes.h"
 #include "table/target/target_begin.h"
 
 /* ---- the tables as they are ---- */
@@ -187,29 +189,49 @@ static bool columns_load_list(const struct database_columns *columns, struct tar
 bool database_columns_load_target(const struct database_columns *columns, struct target *target,
                                   struct err *err)
 {
-    return columns_load_list(columns, &target, 1, err);
+    return !target_is_ours(target) || columns_load_list(columns, &target, 1, err);
 }
 
+static void columns_take_route(void *targets, const char *name, const char *value)
+{
+    routes_note_created(targets, name, value);
+}
+
+bool database_columns_read_routes(const struct database_columns *columns, bool again,
+                                  struct err *err)
+{
+    struct targets *targets = output_table_targets(columns->pipeline->table);
+
+    if (targets->unrouted == NULL || (targets->has_read_created && !again)) {
+        return true;
+    }
+    targets->has_read_created = postgres_route_each(columns->postgres, targets->config->job_name,
+                                                    columns_take_route, targets, err);
+    return targets->has_read_created;
+}
+
+/* Another member may have created a table, in which this one's deletes must find their rows. */
 static bool columns_load_targets(const struct database_columns *columns, const struct batch *batch,
                                  struct err *err)
 {
     struct targets *targets = output_table_targets(columns->pipeline->table);
+    const size_t known = targets->created.count;
     struct target **list;
     size_t count = 0;
     bool ok;
 
-    for (size_t i = 0; batch != NULL && i < batch->definition.input_count; i++) {
-        (void)targets_find(targets, batch->definition.inputs[i].topic);
+    if (!database_columns_read_routes(columns, columns->is_shared, err)) {
+        return false;
     }
+    if (targets->created.count > known) {
+        output_table_drop(columns->pipeline->table);
+    }
+    list = batch == NULL ? NULL : targets_list(targets, &batch->definition, batch, &count);
     if (batch == NULL || batch->range_count == 0) {
-        return columns_load_list(columns, targets->items, targets->count, err);
-    }
-    list = mem_array(batch->range_count, sizeof(void *));
-    for (size_t i = 0; i < batch->range_count; i++) {
-        uint32_t input = batch->ranges[i].input;
-
-        if (i == 0 || input != batch->ranges[i - 1].input) {
-            list[count++] = targets_find(targets, batch->definition.inputs[input].topic);
+        list = mem_grow(list, targets->count + 1, sizeof(*list));
+        for (size_t i = 0; i < targets->count; i++) {
+            list[count] = targets->items[i];
+            count += target_is_ours(targets->items[i]);
         }
     }
     ok = columns_load_list(columns, list, count, err);

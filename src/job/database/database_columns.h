@@ -28,7 +28,16 @@ MUST_CHECK bool database_columns_load(const struct database_columns *columns,
 MUST_CHECK bool database_columns_load_target(const struct database_columns *columns,
                                              struct target *target, struct err *err);
 
+/* Tells the targets which tables the job has created for routes. Asks only once, unless `again`. */
+MUST_CHECK bool database_columns_read_routes(const struct database_columns *columns, bool again,
+                                             struct err *err);
+
 /* ---- database_columns_ddl.c ---- */
+
+/* Before a missing table is created: a target that a value names is refused if its name is taken.
+ * It becomes ours if another process has just created it. */
+MUST_CHECK bool database_columns_claim(const struct database_columns *columns,
+                                       struct target *target, struct err *err);
 
 /* After RUN_NEEDS_DDL: creates or alters the tables and columns, and commits that.
  * ERR_SETTINGS: a table is missing, and output.create.tables isn't set. */
@@ -40,6 +49,11 @@ MUST_CHECK bool database_columns_alter(const struct database_columns *columns, s
 
 /* Gives the missing columns their types of PostGIS and pgvector, if the database has these. */
 MUST_CHECK bool database_columns_find_types(struct postgres *postgres, struct ddl *ddl,
+                                            struct err *err);
+
+/* As output_table_has_upsert, for a member. Its ledger doesn't know what others have written. */
+MUST_CHECK bool database_columns_ask_upsert(const struct database_columns *columns,
+                                            const struct target *target, bool *has_out,
                                             struct err *err);
 
 /* Before the target's table is created. ERR_SETTINGS: it would lack rows, or another is meant. */

@@ -3,6 +3,8 @@
 
 #include "base/log.h"
 #include "postgres/postgres_offset.h"
+#include "postgres/postgres_route.h"
+#include "table/target/routes.h"
 #include "table/target/target_begin.h"
 
 #include <assert.h>
@@ -66,26 +68,47 @@ bool database_columns_run(struct postgres *postgres, const struct target *target
     return ok && postgres_run(postgres, mem_text(statement), err);
 }
 
+/* The table is asked for first: its row in oncesink_route is committed with it. */
+bool database_columns_claim(const struct database_columns *columns, struct target *target,
+                            struct err *err)
+{
+    bool is_taken = false;
+
+    if (target->claim != CLAIM_OPEN) {
+        return true;
+    }
+    if (!postgres_route_find_name(columns->postgres, target->sql_name, &is_taken, err) ||
+        (is_taken && !database_columns_read_routes(columns, true, err))) {
+        return false;
+    }
+    if (is_taken && target->claim == CLAIM_OPEN) {
+        target->claim = CLAIM_REFUSED;
+    }
+    return true;
+}
+
 /* Begins the transaction. *is_done_out: somebody has changed the table since this process read
  * its definition, so the records must be compared with it again. Then the transaction has ended. */
-static bool columns_begin_creating(const struct database_columns *columns,
-                                   const struct target *target, bool *is_done_out, struct err *err)
+static bool columns_begin_creating(const struct database_columns *columns, struct target *target,
+                                   bool *is_done_out, struct err *err)
 {
     struct postgres *postgres = columns->postgres;
-    struct table_def *def;
+    struct table_def *def = NULL;
 
     *is_done_out = false;
-    if (!columns->is_shared && target_needs_creating(target)) {
+    if (!columns->is_shared && target_needs_creating(target) && target->claim != CLAIM_OPEN) {
         return postgres_run(postgres, mem_text(POSTGRES_BEGIN), err);
     }
     postgres_tables_invalidate(columns->tables);
     if (!postgres_run(postgres, mem_text(POSTGRES_BEGIN POSTGRES_MEMBER_LOCKS POSTGRES_CREATE_LOCK),
                       err) ||
-        !postgres_tables_find(columns->tables, postgres, target->name, &def, err)) {
+        !database_columns_claim(columns, target, err) ||
+        (target_is_ours(target) &&
+         !postgres_tables_find(columns->tables, postgres, target->name, &def, err))) {
         return false;
     }
     if (def == NULL || target->def == NULL) {
-        *is_done_out = def != target->def;
+        *is_done_out = def != target->def || target->claim == CLAIM_REFUSED;
     } else {
         *is_done_out = strcmp(def->text, target->def->text) != 0;
     }
@@ -98,7 +121,17 @@ static bool columns_begin_creating(const struct database_columns *columns,
     "AND relkind IN ('r', 'p') WHERE n.oid = to_regnamespace(coalesce(%s, "                        \
     "quote_ident(current_schema())))"
 
-/* A member's ledger doesn't know what other processes have written. */
+bool database_columns_ask_upsert(const struct database_columns *columns,
+                                 const struct target *target, bool *has_out, struct err *err)
+{
+    const struct config *config = output_table_targets(columns->pipeline->table)->config;
+
+    *has_out = false;
+    return (target->route != NULL && !target->was_created) ||
+           postgres_offset_had_table(columns->postgres, config->job_name, &target->topics, has_out,
+                                     err);
+}
+
 bool database_columns_check_new_table(const struct database_columns *columns,
                                       const struct target *target, struct err *err)
 {
@@ -107,8 +140,7 @@ bool database_columns_check_new_table(const struct database_columns *columns,
     const struct targets *targets = output_table_targets(table);
     bool is_late = false;
     bool ok =
-        (columns->is_shared ? postgres_offset_had_table(postgres, targets->config->job_name,
-                                                        &target->topics, &is_late, err)
+        (columns->is_shared ? database_columns_ask_upsert(columns, target, &is_late, err)
                             : output_table_has_upsert(table, target, &is_late, err)) &&
         postgres_runf(postgres, err, NEIGHBOURS_SQL, postgres_literal(postgres, target->schema));
     char *why = is_late ? mem_text(TARGET_IS_LATE) : NULL;
@@ -133,7 +165,8 @@ bool database_columns_check_new_table(const struct database_columns *columns,
 static bool columns_create_for(const struct database_columns *columns, struct target *target,
                                struct err *err)
 {
-    const struct targets *targets = output_table_targets(columns->pipeline->table);
+    struct targets *targets = output_table_targets(columns->pipeline->table);
+    const bool is_routed = target->def == NULL && target->route != NULL;
     const bool is_new = target->def == NULL;
     const char *setting = is_new ? "output.create.tables" : "output.create.columns";
     char *statement;
@@ -157,7 +190,12 @@ static bool columns_create_for(const struct database_columns *columns, struct ta
     }
     statement = target_statement(targets, target);
     ok = database_columns_run(columns->postgres, target, statement, err) &&
+         (!is_routed || postgres_route_put(columns->postgres, targets->config->job_name,
+                                           target->name, target->value, err)) &&
          postgres_run(columns->postgres, mem_text("COMMIT"), err);
+    if (ok && is_routed) {
+        routes_note_created(targets, target->name, target->value);
+    }
     if (ok) {
         log_notice("%s: %s", setting, statement);
     } else if (err->kind == ERR_DECISION || err->kind == ERR_CONTENT) {

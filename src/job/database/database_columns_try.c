@@ -2,7 +2,7 @@
 #include "job/database/database_columns.h"
 
 #include "base/log.h"
-#include "table/target/target.h"
+#include "table/target/routes.h"
 
 #include <assert.h>
 
@@ -13,7 +13,7 @@ bool database_columns_learn(const struct config *config, struct pipeline *pipeli
     struct targets *targets = output_table_targets(pipeline->table);
     struct postgres_tables tables = {0};
     struct database_columns columns = {.tables = &tables, .pipeline = pipeline};
-    bool are_known = true;
+    bool are_known = config->database == NULL || config->table.route_others != ROUTE_OTHERS_CREATE;
     bool ok;
 
     for (size_t i = 0; config->database != NULL && targets != NULL && i < targets->count; i++) {
@@ -65,7 +65,7 @@ bool database_columns_assume_created(struct pipeline *pipeline, struct err *err)
         struct target *target = targets->items[i];
         char *text;
 
-        if (!target->needs_ddl) {
+        if (!target->needs_ddl || target->claim == CLAIM_REFUSED) {
             continue;
         }
         if (!target_needs_creating(target)) {
@@ -74,6 +74,9 @@ bool database_columns_assume_created(struct pipeline *pipeline, struct err *err)
         }
         if (target->def == NULL && !targets->config->table.create_tables) {
             return database_columns_refuse(targets, target, err);
+        }
+        if (target->claim == CLAIM_OPEN) {
+            routes_note_created(targets, target->name, target->value);
         }
         text = target_statement(targets, target);
         log_notice("the job would run: %s", text);

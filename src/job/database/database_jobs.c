@@ -14,6 +14,9 @@
 static const struct table_def *database_target_def(struct database *database,
                                                    const struct target *target)
 {
+    if (!target_is_ours(target)) {
+        return NULL;
+    }
     return target->def != NULL ? target->def
                                : postgres_tables_peek(&database->tables, target->name);
 }
@@ -61,15 +64,15 @@ bool database_list_tables(struct database *database, char **json_out, struct err
 static bool database_note_tables(struct database *database, struct err *err)
 {
     const struct job *job = database->job;
-    const struct definition *definition = &job->topics.definition;
     struct targets *targets = output_table_targets(job->pipeline->table);
-    size_t count = targets != NULL ? definition->input_count : 0;
+    size_t count = 0;
+    struct target **list = targets_list(targets, &job->topics.definition, NULL, &count);
     const char **names = mem_array(count, sizeof(*names));
     char *tables = NULL;
     bool ok;
 
     for (size_t i = 0; i < count; i++) {
-        names[i] = targets_find(targets, definition->inputs[i].topic)->name;
+        names[i] = list[i]->name;
     }
     /* A schema that the role may not use stops the job only when its topic has a record. */
     ok = postgres_tables_read(&database->tables, database->postgres, names, count, err) ||
@@ -79,14 +82,9 @@ static bool database_note_tables(struct database *database, struct err *err)
         postgres_job_add_tables(database->postgres, job->runtime.config->job_name, tables, true,
                                 err);
     free((void *)names);
+    free((void *)list);
     free(tables);
     return database->has_noted_tables;
-}
-
-static bool target_appends(const struct table_def *def, const struct table_settings *settings)
-{
-    return def->is_appended ||
-           (settings->key != TABLE_KEY_KEY && row_usual_key(def, settings) == NULL);
 }
 
 /* An INSERT is an upsert only if it names the whole primary key. */
@@ -132,7 +130,7 @@ static bool database_list_appended(struct database *database, bool if_filled, st
     for (size_t i = 0; ok && targets != NULL && i < targets->count; i++) {
         const struct table_def *def = database_target_def(database, targets->items[i]);
 
-        ok = def == NULL || !target_appends(def, &config->table) ||
+        ok = def == NULL || !row_is_always_new(def, &config->table) ||
              table_list_add_topics(list, database, def, &targets->items[i]->topics, if_filled, err);
     }
     for (size_t i = 0; ok && targets == NULL && i < shape->table_count; i++) {

@@ -59,7 +59,8 @@ bool database_columns_check_moves(struct database_columns *columns,
 
     return !stored->has_rows ||
            stored_mapping_check_same(output_table_targets(table)->config, stored->text, "", err) ||
-           output_table_check_moves(table, stored->text, &catalog, err);
+           (database_columns_read_routes(columns, false, err) &&
+            output_table_check_moves(table, stored->text, &catalog, err));
 }
 
 /* ---- the job's row ---- */

@@ -28,12 +28,11 @@ static bool old_rows_exist(struct database *database, const struct postgres_job 
     return true;
 }
 
-static bool old_rows_check_topic(struct database *database, const struct postgres_job *found,
-                                 const char *topic, struct err *err)
+static bool old_rows_check_table(struct database *database, const struct postgres_job *found,
+                                 const char *topic, struct target *target, struct err *err)
 {
     const struct database_columns columns = database_columns(database);
     struct targets *targets = output_table_targets(database->job->pipeline->table);
-    struct target *target = targets_find(targets, topic);
     enum offset_use use;
     char *condition;
     bool exist = false;
@@ -58,6 +57,20 @@ static bool old_rows_check_topic(struct database *database, const struct postgre
     }
     (void)old_offsets_refuse(target->def, use, topic, columns.wall_ms, err);
     return err_wrap(err, "input '%s' was recreated", topic);
+}
+
+static bool old_rows_check_topic(struct database *database, const struct postgres_job *found,
+                                 const char *name, struct err *err)
+{
+    const struct database_columns columns = database_columns(database);
+    const struct topic_target *topic =
+        targets_find_topic(output_table_targets(columns.pipeline->table), name);
+    bool ok = database_columns_read_routes(&columns, false, err);
+
+    for (size_t i = 0; ok && i < topic->table_count; i++) {
+        ok = old_rows_check_table(database, found, name, topic->tables[i]->target, err);
+    }
+    return ok;
 }
 
 bool database_check_old_rows(struct database *database, struct postgres_job *found, struct err *err)

@@ -88,7 +88,9 @@ static unsigned options_for(const struct config *config, enum part part)
         return DECODED_KEEPS_BYTES;
     }
     return DECODED_KEEPS_BYTES | DECODED_NAMES_RECORDS | DECODED_NAMES_TEXTS |
-           (table->exclude == NULL && table->include == NULL ? DECODED_KEEPS_UNKNOWN : 0);
+           (table->exclude == NULL && table->include == NULL && table->hash == NULL
+                ? DECODED_KEEPS_UNKNOWN
+                : 0);
 }
 
 static bool serde_load(struct serde *serde, enum part part, struct err *err)

@@ -121,6 +121,20 @@ static bool drift_check_compaction(const struct staging *staging, const struct t
     return ok;
 }
 
+/* The topic's first table in which a record may replace a row; NULL = it has none. */
+static const struct target *drift_find_keyed(const struct topic_target *topic,
+                                             const struct table_settings *settings)
+{
+    for (size_t i = 0; i < topic->table_count; i++) {
+        const struct target *target = topic->tables[i]->target;
+
+        if (target->def != NULL && !row_is_always_new(target->def, settings)) {
+            return target;
+        }
+    }
+    return NULL;
+}
+
 bool staging_check_drift(const struct staging *staging, struct err *err)
 {
     const struct job *job = staging->job;
@@ -134,12 +148,11 @@ bool staging_check_drift(const struct staging *staging, struct err *err)
          first += (size_t)staging->input_records[i++]) {
         const char *topic = batch->definition.inputs[batch->ranges[i].input].topic;
         const struct topic_info *info = topic_sides_find(&job->topics.metadata, SIDE_INPUTS, topic);
-        const struct target *target = targets_find(targets, topic);
+        const struct target *target =
+            drift_find_keyed(targets_find_topic(targets, topic), settings);
 
-        /* An append-only table has a row for each record. */
-        if (info == NULL || staging->input_records[i] == 0 || target->def == NULL ||
-            target->def->is_appended || staging->run.records->items[first].key.size < 0 ||
-            (settings->key != TABLE_KEY_KEY && row_usual_key(target->def, settings) == NULL)) {
+        if (info == NULL || staging->input_records[i] == 0 || target == NULL ||
+            staging->run.records->items[first].key.size < 0) {
             continue;
         }
         ok = drift_check_growth(staging, target, info, err) &&

@@ -39,13 +39,25 @@ static bool pause_depends_on(const struct target *target, const struct target *o
             pause_is_child_by_trigger(target, other->def));
 }
 
+/* With routes, a topic has several tables, and they pause with it. */
+static bool pause_joins(const struct target *a, const struct target *b)
+{
+    for (size_t i = 0; a->route != NULL && i < a->topics.count; i++) {
+        if (strlist_has(&b->topics, a->topics.items[i])) {
+            return true;
+        }
+    }
+    return pause_depends_on(a, b) || pause_depends_on(b, a);
+}
+
 /* The topic, and the inputs that pause with it. strlist_deinit frees the names. */
 static struct strlist pause_list_group(struct job *job, const char *topic)
 {
     const struct strlist *inputs = &job->runtime.config->input_topics;
     struct targets *targets = output_table_targets(job->pipeline->table);
+    const struct topic_target *first = targets_find_topic(targets, topic);
     struct strlist group = {0};
-    size_t count = 1;
+    size_t count = 0;
     size_t *found;
     bool *is_found;
 
@@ -54,21 +66,23 @@ static struct strlist pause_list_group(struct job *job, const char *topic)
     }
     found = mem_array(targets->count + 1, sizeof(*found));
     is_found = mem_array(targets->count + 1, sizeof(*is_found));
-    found[0] = targets_find(targets, topic)->index;
-    is_found[found[0]] = true;
+    for (; count < first->table_count; count++) {
+        found[count] = first->tables[count]->target->index;
+        is_found[found[count]] = true;
+    }
     for (size_t at = 0; at < count; at++) {
-        const struct target *target = targets->items[found[at]];
-
         for (size_t i = 0; i < targets->count; i++) {
-            if (!is_found[i] && (pause_depends_on(target, targets->items[i]) ||
-                                 pause_depends_on(targets->items[i], target))) {
+            if (!is_found[i] && pause_joins(targets->items[found[at]], targets->items[i])) {
                 is_found[i] = true;
                 found[count++] = i;
             }
         }
     }
     for (size_t i = 0; i < inputs->count; i++) {
-        if (is_found[targets_find(targets, inputs->items[i])->index]) {
+        const struct topic_target *input = targets_find_topic(targets, inputs->items[i]);
+
+        if (input == first ||
+            (input->table_count > 0 && is_found[input->tables[0]->target->index])) {
             strlist_add(&group, mem_text(inputs->items[i]));
         }
     }

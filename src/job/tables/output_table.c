@@ -11,10 +11,8 @@
 #include "base/clock.h"
 #include "table/change/change_order.h"
 #include "config/config_list.h"
-#include "table/ddl/append.h"
 #include "table/row/exclusion.h"
 #include "table/row/headers.h"
-#include "table/row/jdbc.h"
 #include "table/row/later_events.h"
 #include "table/target/near_miss.h"
 #include "table/target/target_begin.h"
@@ -22,18 +20,6 @@
 #include <yyjson.h>
 
 /* ---- a record ---- */
-
-struct topic_target *table_run_topic(const struct table_run *table_run, size_t record)
-{
-    const struct batch_run *run = table_run->run;
-
-    return table_run->inputs[run->batch->ranges[run->records->items[record].range].input];
-}
-
-struct target *table_run_target(const struct table_run *table_run, size_t record)
-{
-    return table_run_topic(table_run, record)->target;
-}
 
 /* True: only one partition fills the record's table. For a sample (--try) only the partitions that
  * the sample names count. */
@@ -43,7 +29,7 @@ static bool table_run_has_one_partition(const struct table_run *table_run, size_
     uint32_t input = run->batch->ranges[run->records->items[record].range].input;
     size_t ranges = 0;
 
-    if (table_run_target(table_run, record)->topics.count > 1) {
+    if (table_run->topic->target->topics.count > 1) {
         return false;
     }
     if (run->partitions != NULL) {
@@ -58,7 +44,7 @@ static bool table_run_has_one_partition(const struct table_run *table_run, size_
 bool table_run_make_row(struct table_run *table_run, struct change *change, size_t record,
                         bool is_matched)
 {
-    const struct topic_target *topic = table_run_topic(table_run, record);
+    const struct topic_target *topic = table_run->topic;
     const struct row_source source = {
         .settings = table_run->settings,
         .partitioned_key = table_run->targets->partitioned_key,
@@ -76,25 +62,6 @@ bool table_run_make_row(struct table_run *table_run, struct change *change, size
     return row_make(&table_run->row, topic->target->def, &source, change);
 }
 
-void table_run_read(const struct table_run *table_run, struct change *change, size_t record)
-{
-    const struct topic_target *topic = table_run_topic(table_run, record);
-    struct records *records = table_run->run->records;
-
-    if (topic->target->def != NULL) {
-        topic->target->def->map = topic->map;
-    }
-    change_read(change, target_schemas(topic->target), table_run->run->batch, records, record);
-    if (topic->map != NULL && exclusion_cut(topic->map, change, records, &records->items[record])) {
-        change_deinit(change);
-        change_read(change, target_schemas(topic->target), table_run->run->batch, records, record);
-    }
-    if (table_run->settings->rules == TABLE_RULES_JDBC) {
-        jdbc_rewrite_delete(change, topic->target->def, table_run->settings);
-    }
-    append_read_event(change, topic->target->def, table_run->settings);
-}
-
 bool table_run_set_aside(struct table_run *table_run, size_t record, struct err *err)
 {
     struct batch_run *run = table_run->run;
@@ -105,7 +72,7 @@ bool table_run_set_aside(struct table_run *table_run, size_t record, struct err 
 
     if (table_run->row.is_table_fault) {
         err_set(err, ERR_DECISION, 0, "%s", table_run->row.fault);
-        return err_about(err, table_run_topic(table_run, record)->topic);
+        return err_about(err, table_run->topic->topic);
     }
     if (topic[0] != '\0' && why != NULL) {
         return err_set(err, ERR_DECISION, 0, "output.table: the dead-letter topic '%s' %s", topic,
@@ -130,8 +97,8 @@ static bool table_run_write(struct table_run *table_run, struct target *target, 
         return true;
     }
     if (target->def->dialect->is_ledger) {
-        return sqlite_table_spell_times(table_run->sqlite, table_run_topic(table_run, record),
-                                        &table_run->row, is_one_partition, err) &&
+        return sqlite_table_spell_times(table_run->sqlite, table_run->topic, &table_run->row,
+                                        is_one_partition, err) &&
                sqlite_table_add(table_run->sqlite, target, input, &table_run->row, is_one_partition,
                                 err);
     }
@@ -148,7 +115,7 @@ static bool table_run_judge_retried(struct table_run *table_run, const struct ch
                                     size_t at)
 {
     const size_t record = table_run->order[at];
-    const struct topic_target *topic = table_run_topic(table_run, record);
+    const struct topic_target *topic = table_run->topic;
     const bool is_paired =
         table_run->is_paired != NULL && table_run->is_paired[record] && at + 1 < table_run->count;
 
@@ -204,7 +171,7 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
                            struct err *err)
 {
     size_t record = table_run->order[at];
-    struct topic_target *topic = table_run_topic(table_run, record);
+    struct topic_target *topic = table_run->topic;
     struct target *target = topic->target;
     struct row *row = &table_run->row;
     const struct table_settings *settings = table_run->settings;
@@ -234,7 +201,7 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     fits = fits && alter_check_values(&target->alter, target->def, change, row);
     if (fits) {
         table_run_note_reset(table_run, topic, change);
-        output_table_check_topics(table_run->targets, topic, row);
+        output_table_check_topics(topic, row);
         output_table_follow_repeats(table_run->run, &table_run->tombstones, topic, change, row);
     }
 
@@ -270,6 +237,16 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
     return true;
 }
 
+/* A change event may fit once its table is altered. */
+static bool table_run_try(struct table_run *table_run, struct change *change, size_t record, void *,
+                          struct err *err)
+{
+    return table_run->topic->target->def == NULL ||
+           (table_run->settings->alter_columns && change->is_debezium) ||
+           table_run_make_row(table_run, change, record, false) || table_run->row.is_table_fault ||
+           table_run_set_aside(table_run, record, err);
+}
+
 /* A record that doesn't fit must not affect the order of the others. In change_order it would, if
  * its timestamp is later than that of the next record in its partition. So such records are tried
  * first, and set aside before the sorting. A fault of the table waits for the record's turn:
@@ -285,19 +262,9 @@ static bool table_run_prefilter(struct table_run *table_run, struct err *err)
         return true;
     }
     for (size_t i = run->limit; ok && i-- > run->first;) {
-        struct change change;
-
         if (items[i].fate == RECORD_IN_BATCH && next != NULL && next->range == items[i].range &&
-            next->timestamp_ms < items[i].timestamp_ms &&
-            table_run_target(table_run, i)->def != NULL) {
-            table_run_read(table_run, &change, i);
-            /* A change event may fit once its table is altered. */
-            if (!(table_run->settings->alter_columns && change.is_debezium) &&
-                !table_run_make_row(table_run, &change, i, false) &&
-                !table_run->row.is_table_fault) {
-                ok = table_run_set_aside(table_run, i, err);
-            }
-            change_deinit(&change);
+            next->timestamp_ms < items[i].timestamp_ms) {
+            ok = table_run_visit(table_run, i, table_run_try, NULL, err);
         }
         next = items[i].fate == RECORD_IN_BATCH ? &items[i] : next;
     }
@@ -352,7 +319,10 @@ bool table_run_init(struct table_run *table_run, struct output_table *table, str
     for (size_t i = 0; ok && table->sqlite != NULL && i < run->batch->range_count; i++) {
         const struct topic_target *topic = table_run->inputs[run->batch->ranges[i].input];
 
-        ok = target_check(targets, topic->target, err) || err_about(err, topic->topic);
+        for (size_t t = 0; ok && t < topic->table_count; t++) {
+            ok = target_check(targets, topic->tables[t]->target, err) ||
+                 err_about(err, topic->topic);
+        }
     }
     return ok;
 }
@@ -362,6 +332,7 @@ void table_run_deinit(struct table_run *table_run)
     fk_order_finish(&table_run->fk_order);
     rows_deinit(&table_run->rows);
     row_deinit(&table_run->row);
+    hashed_types_deinit(&table_run->hashed_types);
     free(table_run->tombstones.slots);
     free(table_run->is_paired);
     free(table_run->order);
@@ -379,6 +350,10 @@ bool table_run_begin(struct output_table *table, struct batch_run *run, struct e
     warnings_renew(clock_monotonic_ms());
     for (size_t i = 0; i < targets->count; i++) {
         target_begin_run(targets->items[i]);
+        targets->items[i]->routed_records = 0;
+    }
+    if (targets->unrouted != NULL) {
+        targets->unrouted->routed_records = 0;
     }
     targets_rank(targets);
     fk_order_init(&table_run->fk_order, &table_run->rows, targets, run->is_retry);
@@ -404,21 +379,26 @@ static PREFETCHES void table_run_prefetch(const struct table_run *table_run)
     }
 }
 
+static bool table_run_take_checked(struct table_run *table_run, struct change *change, size_t,
+                                   void *, struct err *err)
+{
+    const struct topic_target *topic = table_run->topic;
+
+    return table_run_take(table_run, change, table_run->taken, err) &&
+           (topic->map == NULL || field_map_check_record(topic->map, change, err) ||
+            err_about(err, topic->topic));
+}
+
 bool table_run_take_some(struct table_run *table_run, size_t count_max, struct err *err)
 {
     bool ok = true;
 
+    table_run->is_taking = true;
     for (; ok && count_max > 0 && table_run->taken < table_run->count; count_max--) {
-        const struct topic_target *topic =
-            table_run_topic(table_run, table_run->order[table_run->taken]);
-        struct change change;
-
         table_run_prefetch(table_run);
-        table_run_read(table_run, &change, table_run->order[table_run->taken]);
-        ok = table_run_take(table_run, &change, table_run->taken++, err) &&
-             (topic->map == NULL || field_map_check_record(topic->map, &change, err) ||
-              err_about(err, topic->topic));
-        change_deinit(&change);
+        ok = table_run_visit(table_run, table_run->order[table_run->taken], table_run_take_checked,
+                             NULL, err);
+        table_run->taken++;
     }
     return ok;
 }

@@ -74,7 +74,7 @@ MUST_CHECK bool output_table_note_later(struct output_table *table, struct batch
                                         struct err *err);
 
 /* Gives `take` the row of each record, in the order of a run, and writes nothing. The row of a bad
- * record has only a `fault`. The records' tables must be defined. ERR_DECISION: as in
+ * record has only a `fault`. The job must have no routes, and the records' tables must be defined. ERR_DECISION: as in
  * field_map_check_record. */
 MUST_CHECK bool output_table_preview(struct output_table *table, struct batch_run *run,
                                      void (*take)(void *arg, const struct change *change,

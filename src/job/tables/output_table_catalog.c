@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "ledger/ledger_form.h"
 #include "ledger/ledger_state.h"
+#include "table/target/routes.h"
 #include "table/target/target_begin.h"
 
 /* The ledger's cache of schemas has PostgreSQL's definitions under this name of a registry. */
@@ -60,6 +61,9 @@ bool output_table_load(struct output_table *table, struct target *target, struct
     char *json = NULL;
     bool ok;
 
+    if (!target_is_ours(target)) {
+        return true;
+    }
     if (table->sqlite != NULL) {
         ok = sqlite_table_describe(table->sqlite, target->name, &def, err);
         target->asked_ms = clock_monotonic_ms();
@@ -126,10 +130,35 @@ bool output_table_stores_schemas(const struct output_table *table)
 
 /* ---- new tables and columns of the ledger ---- */
 
+/* Before a route's table is created. Afterwards the target is ours, or else is refused. */
+static bool catalog_claim(struct output_table *table, struct target *target, int64_t wall_ms,
+                          struct err *err)
+{
+    bool is_taken = false;
+
+    if (target->claim == CLAIM_OPEN &&
+        !sqlite_table_find_name(table->sqlite, target->name, &is_taken, err)) {
+        return false;
+    }
+    if (is_taken) {
+        target->claim = CLAIM_REFUSED;
+        return true;
+    }
+    routes_note_created(table->targets, target->name, target->value);
+    return ledger_state_put(table->ledger, STATE_ROUTE, target->name, target->value, wall_ms, err);
+}
+
 static bool catalog_create(struct output_table *table, struct target *target, int64_t wall_ms,
                            struct err *err)
 {
     assert(table->sqlite != NULL);
+    if (target->def == NULL && target->route != NULL &&
+        !catalog_claim(table, target, wall_ms, err)) {
+        return false;
+    }
+    if (!target_is_ours(target)) {
+        return true;
+    }
     return (target->def != NULL ||
             (output_table_has_upsert(table, target, &target->has_upsert, err) &&
              (target->has_upsert || output_table_check_expired(table, target, err)))) &&
@@ -195,6 +224,7 @@ bool output_table_open(const struct config *config, struct ledger *ledger, struc
     *table = (struct output_table){.ledger = ledger, .targets = targets_new(config)};
     ok = sql == NULL ? ledger_form_partitioned_key(ledger, &table->targets->partitioned_key, err)
                      : sqlite_tables_open(sql, table->targets, wall_ms, &table->sqlite, err) &&
+                           output_table_load_routes(table, err) &&
                            output_table_store_mapping(table, wall_ms, err);
     for (size_t i = 0; ok && i < table->targets->count; i++) {
         ok = catalog_open_target(table, table->targets->items[i], wall_ms, err);

@@ -24,11 +24,11 @@ bool table_run_refuse_guess(struct table_run *table_run, const struct target *ta
 }
 
 /* The batch will end before this record. */
-static void table_run_begin_turn(struct table_run *table_run, struct target *target, size_t record)
+static void table_run_begin_turn(struct table_run *table_run, size_t record)
 {
     const size_t count = table_run->run->batch->range_count;
 
-    table_run->rekeyed = target;
+    table_run->rekeyed = table_run->topic;
     table_run->rekeyed_record = record;
     table_run->ends = mem_array(count, sizeof(*table_run->ends));
     for (size_t i = 0; i < count; i++) {
@@ -55,7 +55,7 @@ static bool table_run_meet_renamed_key(struct table_run *table_run,
                                "job writes the earlier events, and then stops with what to run",
                                topic->target->name);
     } else if (topic->target->run_records > 1 && !run->is_retry && !batch_run_is_sample(run)) {
-        table_run_begin_turn(table_run, topic->target, record);
+        table_run_begin_turn(table_run, record);
         table_run->ends[change->record->range] = record;
         table_run->needs_ddl = true;
     }
@@ -150,7 +150,7 @@ bool table_run_note_missing(struct table_run *table_run, struct target *target,
 {
     const struct config *config = table_run->targets->config;
     const struct dialect *dialect = table_run->targets->dialect;
-    struct field_map *map = table_run_topic(table_run, record)->map;
+    struct field_map *map = table_run->topic->map;
     const char *missing;
 
     /* The primary key would be the text kafka_key, in which PostgreSQL refuses a zero byte. */
@@ -162,7 +162,7 @@ bool table_run_note_missing(struct table_run *table_run, struct target *target,
         return table_run_set_aside(table_run, record, err);
     }
     if (!append_check_format(config, change, err)) {
-        return err_about(err, table_run_topic(table_run, record)->topic);
+        return err_about(err, table_run->topic->topic);
     }
     if (change_needs_key_setting(change, &target->ddl, &config->table)) {
         (void)row_refuse_table(&table_run->row,
@@ -276,8 +276,8 @@ void table_run_note_reset(struct table_run *table_run, const struct topic_target
         strlist_deinit(&resets->harmless);
         resets->batch = table_run->run->batch->number;
     }
-    if (does_reset && !strlist_has(&resets->harmless, topic->topic)) {
-        strlist_add_once(&resets->due, mem_text(topic->topic));
+    if (does_reset && !strlist_has(&resets->harmless, topic->name)) {
+        strlist_add_once(&resets->due, mem_text(topic->name));
         table_run->needs_ddl = true;
     }
 }
@@ -326,7 +326,7 @@ bool output_table_judge_resets(struct output_table *table, const struct table_ca
                 return err_about(err, topic->topic);
             }
         }
-        strlist_add_once(&resets->harmless, mem_text(topic->topic));
+        strlist_add_once(&resets->harmless, mem_text(topic->name));
     }
     return true;
 }
@@ -336,7 +336,7 @@ bool output_table_judge_resets(struct output_table *table, const struct table_ca
 bool table_run_ends_before(struct table_run *table_run, const struct change *change, size_t record)
 {
     const struct batch_run *run = table_run->run;
-    struct topic_target *topic = table_run_topic(table_run, record);
+    struct topic_target *topic = table_run->topic;
     struct target *target = topic->target;
     uint32_t range = run->records->items[record].range;
     bool has_gained = target->def != NULL &&
@@ -346,10 +346,10 @@ bool table_run_ends_before(struct table_run *table_run, const struct change *cha
         has_gained;
 
     if (table_run->rekeyed == NULL && is_turn) {
-        table_run_begin_turn(table_run, target, record);
+        table_run_begin_turn(table_run, record);
     }
     if (table_run->rekeyed == NULL ||
-        (target == table_run->rekeyed && !is_turn && table_run->ends[range] == SIZE_MAX)) {
+        (target == table_run->rekeyed->target && !is_turn && table_run->ends[range] == SIZE_MAX)) {
         target->run_records++;
     } else if (table_run->ends[range] == SIZE_MAX) {
         table_run->ends[range] = record;
@@ -359,7 +359,7 @@ bool table_run_ends_before(struct table_run *table_run, const struct change *cha
 
 void table_run_rekey(struct table_run *table_run)
 {
-    struct target *target = table_run->rekeyed;
+    struct target *target = table_run->rekeyed->target;
     struct change change;
 
     table_run->needs_ddl = true;
@@ -367,7 +367,7 @@ void table_run_rekey(struct table_run *table_run)
         !batch_run_is_sample(table_run->run)) {
         return;
     }
-    table_run_read(table_run, &change, table_run->rekeyed_record);
+    table_run_read(table_run, table_run->rekeyed, &change, table_run->rekeyed_record);
     alter_add_key(&target->alter, target->def, &change);
     change_deinit(&change);
     target->needs_ddl = true;

@@ -12,21 +12,25 @@ void output_table_make_dry(struct output_table *table)
     table->is_dry = true;
 }
 
+static bool table_run_note_later(struct table_run *table_run, struct change *change, size_t record,
+                                 void *, struct err *)
+{
+    table_run->row.lacks_values = false;
+    if (table_run->topic->target->def != NULL) {
+        (void)table_run_make_row(table_run, change, record, false);
+        later_events_note(table_run->run->later, change, &table_run->row);
+    }
+    return true;
+}
+
 bool output_table_note_later(struct output_table *table, struct batch_run *run, struct err *err)
 {
     struct table_run table_run;
     bool ok = table_run_init(&table_run, table, run, err);
 
     for (size_t i = 0; ok && i < run->records->count; i++) {
-        struct change change;
-
-        if (records_raw(run->records, &run->records->items[i]).fault == NULL &&
-            table_run_target(&table_run, i)->def != NULL) {
-            table_run_read(&table_run, &change, i);
-            (void)table_run_make_row(&table_run, &change, i, false);
-            later_events_note(run->later, &change, &table_run.row);
-            change_deinit(&change);
-        }
+        ok = records_raw(run->records, &run->records->items[i]).fault != NULL ||
+             table_run_visit(&table_run, i, table_run_note_later, NULL, err);
     }
     table_run_deinit(&table_run);
     return ok;
@@ -37,7 +41,7 @@ static bool table_run_preview(struct table_run *table_run, struct change *change
                               struct err *err)
 {
     const struct table_settings *settings = table_run->settings;
-    struct topic_target *topic = targets_find_topic(table_run->targets, change->topic);
+    struct topic_target *topic = table_run->topic;
     const char *fault = records_raw(table_run->run->records, change->record).fault;
     struct row *row = &table_run->row;
 
@@ -65,8 +69,9 @@ bool output_table_preview(struct output_table *table, struct batch_run *run,
 
     for (size_t i = 0; ok && i < count; i++) {
         struct change change;
+        const struct range *range = &run->batch->ranges[run->records->items[order[i]].range];
 
-        table_run_read(&table_run, &change, order[i]);
+        table_run_read(&table_run, table_run.inputs[range->input], &change, order[i]);
         ok = table_run_preview(&table_run, &change, order[i], err);
         if (ok) {
             take(arg, &change, &table_run.row);

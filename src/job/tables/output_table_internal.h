@@ -4,6 +4,7 @@
 
 #include "job/tables/output_table.h"
 #include "sql/tables/sqlite_table.h"
+#include "table/row/hashing.h"
 #include "table/target/fk_order.h"
 
 /* The topics whose updates would reset an excluded column in one batch. */
@@ -29,7 +30,9 @@ struct table_run {
     struct targets *targets;
     const struct table_settings *settings;
     struct resets *resets;
-    struct topic_target **inputs; /* of each input topic */
+    struct topic_target **inputs;     /* of each input topic */
+    struct topic_target *topic;       /* for which the last change was read */
+    struct hashed_types hashed_types; /* of that change */
     struct row row;
     struct rows rows; /* the outbox gets them at the run's end */
     struct fk_order fk_order;
@@ -39,10 +42,12 @@ struct table_run {
     size_t taken;    /* of `order` */
     bool *is_paired; /* as change_order_join_keys gives it */
     bool is_dry;     /* as the table */
+    bool is_early;   /* it goes in steps, so it may add no target */
+    bool is_taking;  /* the records have their turn: they may be set aside, and are counted */
     bool needs_ddl;  /* a table or a column is missing, or too narrow */
 
     /* From the first event on whose key has gained fields: its table, and its record. */
-    struct target *rekeyed;
+    struct topic_target *rekeyed;
     size_t rekeyed_record;
     size_t *ends; /* as output_table_batch_ends gives them */
 };
@@ -53,12 +58,7 @@ MUST_CHECK bool table_run_init(struct table_run *table_run, struct output_table 
                                struct batch_run *run, struct err *err);
 void table_run_deinit(struct table_run *table_run);
 
-/* `record` is an index of the run's records. change_deinit frees the change. */
-struct topic_target *table_run_topic(const struct table_run *table_run, size_t record);
-struct target *table_run_target(const struct table_run *table_run, size_t record);
-void table_run_read(const struct table_run *table_run, struct change *change, size_t record);
-
-/* row_make, into table_run->row. `is_matched`: row_match_usual has accepted the change. */
+/* row_make for table_run->topic, into table_run->row. `is_matched`: row_match_usual has accepted the change. */
 bool table_run_make_row(struct table_run *table_run, struct change *change, size_t record,
                         bool is_matched);
 
@@ -89,14 +89,35 @@ MUST_CHECK bool output_table_load_alter(struct output_table *table, struct targe
 MUST_CHECK bool output_table_load_sources(struct output_table *table, struct err *err);
 
 /* After row_make: it is a sign of drift if change events of several topics share the row's key. */
-void output_table_check_topics(struct targets *targets, struct topic_target *topic,
-                               const struct row *row);
+void output_table_check_topics(struct topic_target *topic, const struct row *row);
 
 /* After row_make: notes the event, warns of a repeat that may do harm, and sets the row's
  * `delete_follows`. `tombstones` are the run's. */
 void output_table_follow_repeats(const struct batch_run *run, struct tombstones *tombstones,
                                  struct topic_target *topic, const struct change *change,
                                  struct row *row);
+
+/* ---- output_table_routes.c ---- */
+
+/* Reads a change for that table. `record` is an index of the run's records. change_deinit frees the
+ * change. */
+void table_run_read(struct table_run *table_run, struct topic_target *topic, struct change *change,
+                    size_t record);
+
+/* Gets a change for table_run->topic, which it may alter. */
+typedef bool table_run_step(struct table_run *table_run, struct change *change, size_t record,
+                            void *arg, struct err *err);
+
+/* Calls `step` for each table that the record concerns, until it is set aside. */
+MUST_CHECK bool table_run_visit(struct table_run *table_run, size_t record, table_run_step *step,
+                                void *arg, struct err *err);
+
+/* For tables of the ledger: tells the targets which ones the job has created for routes. */
+MUST_CHECK bool output_table_load_routes(struct output_table *table, struct err *err);
+
+/* [txn] After a run that has succeeded: adds its records to the counts of their routes. */
+MUST_CHECK bool output_table_store_counts(struct output_table *table, int64_t wall_ms,
+                                          struct err *err);
 
 /* ---- output_table_ddl.c ---- */
 

@@ -7,9 +7,11 @@
 #include "ledger/ledger_skipped.h"
 #include "ledger/ledger_state.h"
 #include "table/target/near_miss.h"
+#include "table/target/routes.h"
 #include "table/target/target_begin.h"
 
-/* A table's value is "none" while its records have brought only deletes and bad records. */
+/* A table's value is "none" while its records have brought only deletes and bad records. A route's
+ * table may get its first record at any time, so there no value means the same. */
 #define STATE_UPSERTS "upserts"
 
 bool output_table_check_moves(struct output_table *table, const char *stored,
@@ -20,6 +22,10 @@ bool output_table_check_moves(struct output_table *table, const char *stored,
     struct ledger_inputs inputs = {0};
     bool ok = ledger_inputs_load(table->ledger, &inputs, err);
 
+    for (size_t i = 0; i < table->targets->created.count; i += 2) {
+        routes_note_created(targets, table->targets->created.items[i],
+                            table->targets->created.items[i + 1]);
+    }
     for (size_t i = 0; i < inputs.count; i++) { /* patterns may have found nothing yet */
         if (config_inputs_has(config, inputs.items[i].topic)) {
             (void)targets_find(targets, inputs.items[i].topic);
@@ -93,6 +99,35 @@ static bool output_table_check_missing(const struct output_table *table,
     return target_blame(target, err);
 }
 
+static bool output_table_note_upsert(struct output_table *table, struct target *target,
+                                     int64_t time_ms, struct err *err)
+{
+    char *state = NULL;
+    bool ok;
+
+    /* A route's table is missed only if it would lose deletes. Otherwise its next record tells. */
+    if (target->def == NULL &&
+        (target->route == NULL || table->targets->config->table.key != TABLE_KEY_NONE) &&
+        !output_table_check_missing(table, target, err)) {
+        return false;
+    }
+    if (target->has_upsert || (target->route != NULL && !target->has_run_fields)) {
+        return true;
+    }
+    ok = ledger_state_find(table->ledger, STATE_UPSERTS, target->name, &state, err);
+    if (ok && target->has_run_fields) {
+        target->has_upsert = state == NULL ? target->route == NULL : strcmp(state, "none") != 0;
+        ok = target->has_upsert ||
+             ledger_state_stage(table->ledger, STATE_UPSERTS, target->name, "some", time_ms, err);
+    } else if (ok && state == NULL) {
+        ok = output_table_has_batch(table, &target->topics, &target->has_upsert, err) &&
+             (target->has_upsert ||
+              ledger_state_stage(table->ledger, STATE_UPSERTS, target->name, "none", time_ms, err));
+    }
+    free(state);
+    return ok;
+}
+
 bool output_table_note_upserts(struct output_table *table, const struct batch_run *run,
                                struct err *err)
 {
@@ -100,29 +135,15 @@ bool output_table_note_upserts(struct output_table *table, const struct batch_ru
 
     for (size_t i = 0; ok && i < run->batch->range_count; i++) {
         const struct range *range = &run->batch->ranges[i];
-        struct target *target =
-            targets_find(table->targets, run->batch->definition.inputs[range->input].topic);
-        char *state = NULL;
+        const struct topic_target *topic =
+            targets_find_topic(table->targets, run->batch->definition.inputs[range->input].topic);
 
-        if (target->def == NULL && range->from < range->until &&
-            !output_table_check_missing(table, target, err)) {
-            return false;
+        for (size_t t = 0; ok && range->from < range->until && t < topic->table_count; t++) {
+            struct target *target = topic->tables[t]->target;
+
+            ok = !target_is_ours(target) ||
+                 output_table_note_upsert(table, target, run->time_ms, err);
         }
-        if (target->has_upsert || range->from == range->until) {
-            continue;
-        }
-        ok = ledger_state_find(table->ledger, STATE_UPSERTS, target->name, &state, err);
-        if (ok && target->has_run_fields) {
-            target->has_upsert = state == NULL || strcmp(state, "none") != 0;
-            ok = target->has_upsert || ledger_state_stage(table->ledger, STATE_UPSERTS,
-                                                          target->name, "some", run->time_ms, err);
-        } else if (ok && state == NULL) {
-            ok =
-                output_table_has_batch(table, &target->topics, &target->has_upsert, err) &&
-                (target->has_upsert || ledger_state_stage(table->ledger, STATE_UPSERTS,
-                                                          target->name, "none", run->time_ms, err));
-        }
-        free(state);
     }
     return ok;
 }
@@ -134,7 +155,7 @@ bool output_table_has_upsert(const struct output_table *table, const struct targ
     bool ok = ledger_state_find(table->ledger, STATE_UPSERTS, target->name, &state, err);
 
     *has_out = false;
-    if (ok && (state == NULL || strcmp(state, "none") != 0)) {
+    if (ok && (state == NULL ? target->route == NULL : strcmp(state, "none") != 0)) {
         ok = output_table_has_batch(table, &target->topics, has_out, err);
     }
     free(state);
@@ -159,7 +180,8 @@ bool output_table_check_expired(const struct output_table *table, const struct t
 
     /* A log of events needs no snapshot. A member may begin where another process has stopped. */
     if (config->table.key == TABLE_KEY_NONE || config->table.rules == TABLE_RULES_APPEND ||
-        config->group_share || target->is_compacted || config->given == NULL ||
+        config->table.route != NULL || config->group_share || target->is_compacted ||
+        config->given == NULL ||
         config_row_given(config, config_row("auto.offset.reset"))->origin != NULL) {
         return true;
     }

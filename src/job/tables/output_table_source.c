@@ -54,7 +54,7 @@ bool output_table_load_sources(struct output_table *table, struct err *err)
         char *deletes = NULL;
 
         if (!topic->is_loaded || topic->drift.has_changed) {
-            if (!ledger_state_find(table->ledger, STATE_SOURCE, topic->topic, &json, err)) {
+            if (!ledger_state_find(table->ledger, STATE_SOURCE, topic->name, &json, err)) {
                 return false;
             }
             drift_reset(&topic->drift, json);
@@ -62,7 +62,7 @@ bool output_table_load_sources(struct output_table *table, struct err *err)
         }
         if (!topic->is_loaded || topic->repeats.has_changed) {
             if (!table->is_dry &&
-                !ledger_state_find(table->ledger, STATE_DELETES, topic->topic, &deletes, err)) {
+                !ledger_state_find(table->ledger, STATE_DELETES, topic->name, &deletes, err)) {
                 return false;
             }
             repeats_reset(&topic->repeats, deletes);
@@ -74,8 +74,7 @@ bool output_table_load_sources(struct output_table *table, struct err *err)
 }
 
 /* The settings tell of the other topic: a member of a shared job may never read it. */
-void output_table_check_topics(struct targets *targets, struct topic_target *topic,
-                               const struct row *row)
+void output_table_check_topics(struct topic_target *topic, const struct row *row)
 {
     const struct target *target = topic->target;
     struct drift *drift = &topic->drift;
@@ -91,7 +90,7 @@ void output_table_check_topics(struct targets *targets, struct topic_target *top
         }
     }
     for (size_t i = 0; i < target->topics.count; i++) { /* one sign for the table */
-        if (targets_find_topic(targets, topics[i])->drift.source.shares_keys) {
+        if (target->fillers[i]->drift.source.shares_keys) {
             drift->source.shares_keys = drift->has_changed = true;
             return;
         }
@@ -110,7 +109,7 @@ static bool source_store(struct output_table *table, struct topic_target *topic,
                          int64_t wall_ms, struct err *err)
 {
     char *json = source_table_write(&topic->drift.source);
-    bool ok = ledger_state_put(table->ledger, STATE_SOURCE, topic->topic, json, wall_ms, err);
+    bool ok = ledger_state_put(table->ledger, STATE_SOURCE, topic->name, json, wall_ms, err);
 
     free(json);
     for (size_t i = 0; ok && i < topic->drift.signs.count; i++) {
@@ -144,15 +143,16 @@ static bool targets_check_partitioned(const struct targets *targets, struct err 
 
 bool output_table_store(struct output_table *table, int64_t batch, int64_t wall_ms, struct err *err)
 {
-    bool ok = targets_check_partitioned(table->targets, err);
+    bool ok = targets_check_partitioned(table->targets, err) &&
+              output_table_store_counts(table, wall_ms, err);
 
     for (size_t i = 0; ok && i < table->targets->topic_count; i++) {
         struct topic_target *topic = table->targets->topics[i];
         char *deletes = topic->repeats.has_changed ? repeats_write(&topic->repeats) : NULL;
 
         ok = (!topic->drift.has_changed || source_store(table, topic, batch, wall_ms, err)) &&
-             (deletes == NULL || ledger_state_stage(table->ledger, STATE_DELETES, topic->topic,
-                                                    deletes, wall_ms, err));
+             (deletes == NULL ||
+              ledger_state_stage(table->ledger, STATE_DELETES, topic->name, deletes, wall_ms, err));
         free(deletes);
     }
     for (size_t i = 0; ok && table->sqlite == NULL && i < table->targets->count; i++) {
@@ -178,7 +178,8 @@ void output_table_committed(struct output_table *table)
             char *text = source_sign_text(topic, sign);
 
             /* compare leaves such a table out. */
-            if (topic->target->topics.count > 1 || topic->drift.source.mixes_tables) {
+            if (topic->target->topics.count > 1 || topic->drift.source.mixes_tables ||
+                table->targets->unrouted != NULL) {
                 log_warning("%s; see oncesink-troubleshooting(7), Signs of drift", text);
             } else {
                 log_warning(
@@ -201,7 +202,7 @@ bool output_table_merge_source(struct output_table *table, struct topic_target *
     struct source_table source = {0};
     char *stored = NULL;
     char *json;
-    bool ok = ledger_state_find(table->ledger, STATE_SOURCE, topic->topic, &stored, err);
+    bool ok = ledger_state_find(table->ledger, STATE_SOURCE, topic->name, &stored, err);
     bool is_ours = stored != NULL && source_table_read(stored, &source);
 
     *json_out = NULL;
@@ -223,7 +224,7 @@ bool output_table_merge_source(struct output_table *table, struct topic_target *
         ok = ledger_begin(table->ledger, err) &&
              ledger_finish(
                  table->ledger,
-                 ledger_state_put(table->ledger, STATE_SOURCE, topic->topic, json, wall_ms, err),
+                 ledger_state_put(table->ledger, STATE_SOURCE, topic->name, json, wall_ms, err),
                  err);
     }
     source.keeps_old_forms = def != NULL && def->form != 0;

@@ -4,15 +4,15 @@
 
 bool output_table_recall(struct output_table *table, const struct batch *batch, struct err *err)
 {
-    for (size_t i = 0; i < batch->range_count; i++) {
-        struct target *target =
-            targets_find(table->targets, batch->definition.inputs[batch->ranges[i].input].topic);
+    size_t count;
+    struct target **list = targets_list(table->targets, &batch->definition, batch, &count);
+    bool ok = true;
 
-        if (target->def == NULL && !output_table_load(table, target, err)) {
-            return false;
-        }
+    for (size_t i = 0; ok && i < count; i++) {
+        ok = list[i]->def != NULL || output_table_load(table, list[i], err);
     }
-    return true;
+    free((void *)list);
+    return ok;
 }
 
 /* An integer or a text has one form, however wide its column is. */

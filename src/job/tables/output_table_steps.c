@@ -9,17 +9,18 @@ enum { STEP_RECORDS = 128 }; /* about a millisecond at most, for which PostgreSQ
 /* The caller loads and checks a batch's definitions only in its turn. */
 static bool output_table_knows_tables(const struct output_table *table, const struct batch *batch)
 {
+    size_t count;
+    struct target **list = targets_list(table->targets, &batch->definition, batch, &count);
     struct err ignored;
+    bool knows = true;
 
-    for (size_t i = 0; i < batch->range_count; i++) {
-        struct target *target =
-            targets_find(table->targets, batch->definition.inputs[batch->ranges[i].input].topic);
-
-        if (target->def == NULL || !target_check(table->targets, target, &ignored)) {
-            return false;
-        }
+    /* A route may have no table for ever. If a record needs it, the run is dropped. */
+    for (size_t i = 0; knows && i < count; i++) {
+        knows = list[i]->def == NULL ? list[i]->route != NULL
+                                     : target_check(table->targets, list[i], &ignored);
     }
-    return true;
+    free((void *)list);
+    return knows;
 }
 
 void output_table_begin(struct output_table *table, struct batch_run *run)
@@ -41,6 +42,7 @@ bool output_table_step(struct output_table *table)
     if (table_run == NULL) {
         return false;
     }
+    table_run->is_early = true;
     if (!table_run_take_some(table_run, STEP_RECORDS, &ignored) || table_run->needs_ddl ||
         table_run->rekeyed != NULL || table_run->run->aside_count > 0 ||
         targets_find_unplaced(table->targets) != NULL) {

@@ -28,6 +28,10 @@ void sqlite_tables_close(struct sqlite_tables *tables); /* accepts NULL */
 MUST_CHECK bool sqlite_table_describe(struct sqlite_tables *tables, const char *table,
                                       struct table_def **def_out, struct err *err);
 
+/* *is_taken_out: the ledger has something of that name, or no table may have it. */
+MUST_CHECK bool sqlite_table_find_name(struct sqlite_tables *tables, const char *table,
+                                       bool *is_taken_out, struct err *err);
+
 struct table_catalog sqlite_tables_catalog(struct sqlite_tables *tables);
 
 /* [txn] Creates the target's table, or its new columns, or else widens its columns. Without

@@ -249,6 +249,19 @@ bool sqlite_table_describe(struct sqlite_tables *tables, const char *table,
     return ok;
 }
 
+bool sqlite_table_find_name(struct sqlite_tables *tables, const char *table, bool *is_taken_out,
+                            struct err *err)
+{
+    char *type;
+    char *text;
+    const bool ok = user_sql_find(tables->sql->ledger, table, &type, &text, err);
+
+    *is_taken_out = type != NULL || !user_sql_check_name(table, true, &(struct err){0});
+    free(type);
+    free(text);
+    return ok;
+}
+
 static bool catalog_describe(void *arg, const char *name, struct table_def **def_out,
                              struct err *err)
 {

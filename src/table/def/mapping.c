@@ -5,6 +5,7 @@
 #include "base/strbuf.h"
 #include "config/config_mapping.h"
 #include "config/config_match.h"
+#include "config/config_route.h"
 #include "formats/field_type.h"
 
 #include <stdarg.h>
@@ -16,6 +17,7 @@ bool mapping_is_set(const struct table_settings *settings)
 {
     return settings->names != TABLE_NAMES_EXACT || settings->rename != NULL ||
            settings->exclude != NULL || settings->include != NULL || settings->key_fields != NULL ||
+           settings->hash != NULL ||
            (settings->type_list != NULL && strchr(settings->type_list, ':') != NULL);
 }
 
@@ -83,6 +85,13 @@ char *mapping_topic_table(const struct config *config, const char *topic)
     return table;
 }
 
+char *mapping_scope_table(const struct mapping_scope *scope)
+{
+    char *table = mapping_topic_table(scope->config, scope->topic);
+
+    return scope->route == NULL ? table : strbuf_replace(table, ROUTE_PLACE, scope->route);
+}
+
 /* ---- entries ---- */
 
 typedef int compare_names(const char *a, const char *b, size_t size);
@@ -108,11 +117,10 @@ static const char *entry_behind(const char *entry, const char *name, compare_nam
 static const char *entry_own_field(const struct mapping_scope *scope, const char *entry,
                                    compare_names *compare)
 {
-    const struct config *config = scope->config;
     const char *field = entry_behind(entry, scope->topic, compare);
 
     if (field == NULL && strchr(entry, '.') != NULL) {
-        char *table = mapping_topic_table(config, scope->topic);
+        char *table = mapping_scope_table(scope);
 
         field = entry_behind(entry, table, compare);
         free(table);
@@ -243,12 +251,18 @@ struct strlist mapping_fields(const struct mapping_scope *scope, const char *lis
 
 struct strlist mapping_paths(const struct mapping_scope *scope, const char *list)
 {
+    const bool is_unrouted = scope->config->table.route != NULL && scope->route == NULL;
     struct strlist paths = mapping_fields(scope, list);
     struct strlist entries = list_entries(scope, list);
 
     for (size_t i = 0; i < entries.count; i++) {
         if (strstr(entries.items[i], "$.") == NULL) {
             strlist_add_once(&paths, mem_text(entries.items[i]));
+        }
+        for (const char *at = entries.items[i];
+             is_unrouted && at[0] != '$' && (at = strchr(at, '.')) != NULL;) {
+            at++;
+            strlist_add_once(&paths, mem_text(strncmp(at, "$.", 2) == 0 ? at + 2 : at));
         }
     }
     strlist_deinit(&entries);
@@ -273,7 +287,8 @@ char *mapping_misspelt(const struct mapping_scope *scope, const char *field)
     const struct table_settings *settings = &scope->config->table;
     const char *lists[] = {settings->exclude, settings->include, settings->rename,
                            settings->key_fields};
-    const struct mapping_scope own = {.config = scope->config, .topic = scope->topic};
+    const struct mapping_scope own = {
+        .config = scope->config, .topic = scope->topic, .route = scope->route};
     char *spelled = config_mapping_name(settings->names, field);
     char *found = NULL;
 
@@ -301,7 +316,8 @@ char *mapping_column(const struct mapping_scope *scope, const char *field)
 {
     struct strlist entries = config_mapping_entries(scope->config->table.rename);
     const char *renamed = NULL;
-    const struct mapping_scope own = {.config = scope->config, .topic = scope->topic};
+    const struct mapping_scope own = {
+        .config = scope->config, .topic = scope->topic, .route = scope->route};
     size_t longest = 0;
     char *column;
 
@@ -350,7 +366,8 @@ struct strlist mapping_key_fields(const struct mapping_scope *scope)
 
 void mapping_types(const struct mapping_scope *scope, struct field_type *types_out)
 {
-    const struct mapping_scope own = {.config = scope->config, .topic = scope->topic};
+    const struct mapping_scope own = {
+        .config = scope->config, .topic = scope->topic, .route = scope->route};
 
     /* field_type_member finds the first member, so entries with a table come first. */
     for (int with_table = 1; with_table >= 0; with_table--) {

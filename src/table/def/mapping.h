@@ -18,7 +18,8 @@
 struct mapping_scope {
     const struct config *config;
     const char *topic;
-    const char *root; /* as table_def.root_name, if the topic's table is a partition; else NULL */
+    const char *root;  /* as table_def.root_name, if the topic's table is a partition; else NULL */
+    const char *route; /* replaces {route}; NULL = the job has no routes, or the table is unknown */
 };
 
 /* False: each field has the column of its own name, and no entry gives it a type. */
@@ -35,6 +36,9 @@ char *mapping_table(enum table_names_setting names, const char *pattern, const c
 
 /* Both in turn: the topic's TABLE or SCHEMA.TABLE, without quotes. */
 char *mapping_topic_table(const struct config *config, const char *topic);
+
+/* The same with the scope's route. */
+char *mapping_scope_table(const struct mapping_scope *scope);
 
 /* The name of the field's column, also if the field is excluded. It isn't truncated. */
 char *mapping_column(const struct mapping_scope *scope, const char *field);
@@ -68,7 +72,8 @@ bool mapping_lists(const struct mapping_scope *scope, const char *list, const ch
  * topic's. Other entries with a dot stay whole, as a field's own name may have one. */
 struct strlist mapping_fields(const struct mapping_scope *scope, const char *list);
 
-/* For `exclude`: each reading of each entry as a path from the row, such as "items.card". */
+/* For `exclude`: each reading of each entry as a path from the row, such as "items.card". If the
+ * table of a routed record is unknown, any beginning of an entry may be its TABLE. */
 struct strlist mapping_paths(const struct mapping_scope *scope, const char *list);
 
 /* True: one of these paths leads into the field. */

@@ -1,5 +1,6 @@
 #include "table/row/cutting.h"
 
+#include "base/hmac.h"
 #include "base/strbuf.h"
 #include "base/text.h"
 #include "table/row/exclusion_names.h"
@@ -84,13 +85,27 @@ bool cutting_enters(const struct field_map *map, yyjson_val *row)
     return false;
 }
 
+/* True: the walk cuts or hashes the value at this path. */
+static bool cutting_has_path(const struct cutting *cutting, const char *path)
+{
+    const struct field_map *map = cutting->map;
+    const size_t until = cutting->hashed == CUTTING_KEEPS ? map->cut_count : map->paths.count;
+
+    for (size_t i = cutting->hashed == CUTTING_HASHES ? map->cut_count : 0; i < until; i++) {
+        if (strcasecmp(map->paths.items[i], path) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* True: the member at the walk's path is excluded. A bad record may have its row in a place that
  * the job doesn't know, as in another tool's envelope. So there each end of the path counts. */
 static bool cutting_excludes(struct cutting *cutting, enum place place)
 {
     const char *path = cutting->path.at;
 
-    if (place == IN_ROW && paths_begin(cutting->map, path, strlen(path), '\0')) {
+    if ((place == IN_ROW || cutting->hashed == CUTTING_HASHES) && cutting_has_path(cutting, path)) {
         field_map_meet_path(cutting->map, path);
         return true;
     }
@@ -98,7 +113,7 @@ static bool cutting_excludes(struct cutting *cutting, enum place place)
         return true;
     }
     for (const char *at = path; cutting->is_withholding && *at != '\0'; at++) {
-        if ((at == path || at[-1] == '.') && paths_begin(cutting->map, at, strlen(at), '\0')) {
+        if ((at == path || at[-1] == '.') && cutting_has_path(cutting, at)) {
             cutting->has_cut_more = true;
             return true;
         }
@@ -130,6 +145,37 @@ static void cutting_put_name(struct cutting *cutting, yyjson_val *name)
     buffer_put(&cutting->out, ":", 1);
 }
 
+/* Each item of an array gets a hash of its own. Null stays, and so does Debezium's placeholder for
+ * a large value, in the form that a text has. */
+static void cutting_put_hash(struct cutting *cutting, yyjson_val *value)
+{
+    yyjson_arr_iter items = yyjson_arr_iter_with(value);
+    size_t size = yyjson_get_len(value);
+    char *json = yyjson_is_str(value) ? NULL : change_json_write(value, &size);
+    const struct bytes text = {json != NULL ? json : yyjson_get_str(value), (int64_t)size};
+
+    if (yyjson_is_null(value)) {
+        change_json_put(value, &cutting->out);
+    } else if (size >= strlen(CELL_PLACEHOLDER) && cell_is_placeholder(text)) {
+        strbuf_add(&cutting->out, "%s",
+                   yyjson_is_arr(value) ? "[\"" CELL_PLACEHOLDER "\"]"
+                                        : "\"" CELL_PLACEHOLDER "\"");
+    } else if (yyjson_is_arr(value) && cutting->depth < DEPTH_MAX) {
+        cutting->depth++;
+        buffer_put(&cutting->out, "[", 1);
+        for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
+            cutting_put_comma(cutting);
+            cutting_put_hash(cutting, item);
+        }
+        buffer_put(&cutting->out, "]", 1);
+        cutting->depth--;
+    } else {
+        strbuf_add(&cutting->out, "\"%s\"",
+                   hmac_of(cutting->map->config->table.hash_secret, text.at, size).hex);
+    }
+    free(json);
+}
+
 static void cutting_put_field(struct cutting *cutting, yyjson_val *name, enum place place)
 {
     yyjson_val *value = yyjson_obj_iter_get_val(name);
@@ -141,6 +187,10 @@ static void cutting_put_field(struct cutting *cutting, yyjson_val *name, enum pl
 
         cutting->cuts++;
         cutting->has_cut_key |= text.at != NULL && bytes_are_equal(&text, &cutting->key);
+        if (cutting->hashed == CUTTING_HASHES) {
+            cutting_put_name(cutting, name);
+            cutting_put_hash(cutting, value);
+        }
     } else {
         cutting_put_name(cutting, name);
         cutting_put(cutting, value, IN_ROW);
@@ -252,18 +302,26 @@ static yyjson_doc *cutting_enter_pair(struct cutting *cutting, yyjson_val *item,
     const size_t size = cutting->path.size;
     const size_t begin = cutting->out.size;
     yyjson_doc *rest = NULL;
+    bool is_named;
 
     *is_excluded_out = false;
     if (name.at == NULL || value == NULL || yyjson_get_len(item) != 2) {
         return NULL;
     }
     strbuf_add(&cutting->path, ".%.*s", (int)name.size, name.at);
-    *is_excluded_out = cutting_excludes(cutting, IN_ROW);
-    if (!*is_excluded_out && paths_begin(cutting->map, cutting->path.at, cutting->path.size, '.')) {
+    is_named = cutting_excludes(cutting, IN_ROW);
+    cutting->cuts += is_named;
+    *is_excluded_out = is_named && cutting->hashed != CUTTING_HASHES;
+    if (is_named ? !*is_excluded_out
+                 : paths_begin(cutting->map, cutting->path.at, cutting->path.size, '.')) {
         strbuf_add(&cutting->out, "%s", is_array ? "[" : "{\"key\":");
         change_json_put(key, &cutting->out);
         strbuf_add(&cutting->out, "%s", is_array ? "," : ",\"value\":");
-        cutting_put(cutting, value, IN_ROW);
+        if (is_named) {
+            cutting_put_hash(cutting, value);
+        } else {
+            cutting_put(cutting, value, IN_ROW);
+        }
         strbuf_add(&cutting->out, "%s", is_array ? "]" : "}");
         rest = cutting_read(cutting->out.at + begin, cutting->out.size - begin);
         cutting->is_unreadable |= rest == NULL;
@@ -283,9 +341,7 @@ static void cutting_put_array(struct cutting *cutting, yyjson_val *array)
         bool is_excluded;
         yyjson_doc *pair = cutting_enter_pair(cutting, item, &is_excluded);
 
-        if (is_excluded) {
-            cutting->cuts++;
-        } else {
+        if (!is_excluded) {
             cutting_put_comma(cutting);
             cutting_put(cutting, pair != NULL ? yyjson_doc_get_root(pair) : item, IN_ROW);
         }
@@ -386,7 +442,11 @@ struct cutting cutting_try(struct field_map *map, yyjson_val *row)
 
 struct cutting cutting_try_key(struct field_map *map, const struct change_part *key)
 {
-    struct cutting cutting = {.map = map, .is_withholding = true, .is_key = true, .key.size = -1};
+    struct cutting cutting = {.map = map,
+                              .hashed = CUTTING_DROPS,
+                              .is_withholding = true,
+                              .is_key = true,
+                              .key.size = -1};
     yyjson_doc *doc;
 
     if (yyjson_is_obj(key->json)) {

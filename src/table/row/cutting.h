@@ -1,4 +1,5 @@
-/* One walk writes a JSON document again, without the members that are excluded:
+/* One walk writes a JSON document again, without the members that are excluded, or with hashes for
+ * values:
  *
  *     AT_ENVELOPE ─payload─► AT_EVENT ─before, after─► AT_ROW ─each field─► IN_ROW
  *
@@ -9,9 +10,17 @@
 
 #include "table/row/row.h"
 
+/* What becomes of the values that output.table.hash names. */
+enum cutting_hashed {
+    CUTTING_KEEPS,  /* they are hashed already */
+    CUTTING_HASHES, /* and then nothing is cut */
+    CUTTING_DROPS,  /* as if they were excluded */
+};
+
 /* The caller sets the members up to `key`. */
 struct cutting {
     struct field_map *map;
+    enum cutting_hashed hashed;
     bool is_withholding; /* whole fields go, too, and so does a path that begins below the row */
     bool is_key;
     bool is_event;

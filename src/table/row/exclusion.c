@@ -5,6 +5,7 @@
 #include "protocol/packed_headers.h"
 #include "table/row/cutting.h"
 #include "table/row/exclusion_names.h"
+#include "table/row/hashing.h"
 
 #include <yyjson.h>
 
@@ -74,7 +75,7 @@ bool exclusion_check(struct field_map *map, const struct change *change,
     if (key.is_unreadable && field_map_takes_key(map)) {
         return row_refuse(row, "key", "invalid JSON, which may have an excluded field");
     }
-    return exclusion_check_renames(map, change, source, row);
+    return hashing_check_key(map, change, row) && exclusion_check_renames(map, change, source, row);
 }
 
 const char *exclusion_find_image(const struct table_def *def, const struct change *change)
@@ -161,9 +162,16 @@ struct input_record exclusion_withhold(struct field_map *map, const struct chang
     struct input_record kept = *change->record;
     const bool has_plain_key = format_is_plain(map->config->key_format);
     const bool is_decoded = kept.raw != 0 && records_raw(records, &kept).fault == NULL;
-    struct cutting key = {.map = map, .is_withholding = true, .is_key = true, .key.size = -1};
-    struct cutting value = {
-        .map = map, .is_withholding = true, .is_event = change->event != NULL, .key = kept.key};
+    struct cutting key = {.map = map,
+                          .hashed = CUTTING_DROPS,
+                          .is_withholding = true,
+                          .is_key = true,
+                          .key.size = -1};
+    struct cutting value = {.map = map,
+                            .hashed = CUTTING_DROPS,
+                            .is_withholding = true,
+                            .is_event = change->event != NULL,
+                            .key = kept.key};
     struct bytes own;
     const enum withheld was = exclusion_withheld(kept.headers, &own);
     bool is_exact;
@@ -180,13 +188,16 @@ struct input_record exclusion_withhold(struct field_map *map, const struct chang
     if (value.is_unreadable) {
         kept.value = own = (struct bytes){.size = -1};
     }
-    if (value.is_unreadable || value.has_cut_key || kept.key_is_excluded || key.is_unreadable) {
+    if (value.is_unreadable || value.has_cut_key || kept.key_is_excluded || key.is_unreadable ||
+        kept.key_needs_hash || ((map->hashes_key || map->has_hashed_key) && !kept.is_hashed)) {
         kept.key = (struct bytes){.size = -1};
     }
 
     const bool has_cut_key = !bytes_are_equal(&kept.key, &change->record->key);
 
-    is_exact = was != WITHHELD_RECORD && !value.is_unreadable && !value.has_cut_more &&
+    /* A retry must not hash a hash, and needs the record's route. */
+    is_exact = map->config->table.hash == NULL && map->config->table.route == NULL &&
+               was != WITHHELD_RECORD && !value.is_unreadable && !value.has_cut_more &&
                !has_cut_key && has_plain_key && format_is_plain(map->config->value_format);
     kept.headers = headers_withhold(own, has_cut_key, is_exact ? "fields" : "record", records);
     kept.raw = 0;

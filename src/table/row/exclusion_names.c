@@ -115,7 +115,7 @@ static bool row_exposes(struct field_map *map, yyjson_val *row, const char *path
     return false;
 }
 
-static bool path_check_spelling(struct field_map *map, const char *path,
+static bool path_check_spelling(struct field_map *map, const char *setting, const char *path,
                                 const struct change *change, struct err *err)
 {
     yyjson_val *row = change->row.json != NULL ? change->row.json : change->before.json;
@@ -129,10 +129,10 @@ static bool path_check_spelling(struct field_map *map, const char *path,
     }
     if (is_missed) {
         err_set(err, ERR_DECISION, 0,
-                "output.table.exclude has %.200s, which misses its field in the topic '%s'. An "
+                "output.table.%s has %.200s, which misses its field in the topic '%s'. An "
                 "entry begins at the row, and has no index, quotes or comment. In its place, "
                 "write: %.200s",
-                path, map->scope.topic, inside != meant.items[0] ? inside : entry);
+                setting, path, map->scope.topic, inside != meant.items[0] ? inside : entry);
     }
     strlist_deinit(&meant);
     free(entry);
@@ -145,7 +145,8 @@ bool exclusion_check_spelling(struct field_map *map, const struct change *change
 
     for (size_t i = 0; ok && i < map->paths.count; i++) {
         ok = path_is_plain(map->paths.items[i]) ||
-             path_check_spelling(map, map->paths.items[i], change, err);
+             path_check_spelling(map, i < map->cut_count ? "exclude" : "hash", map->paths.items[i],
+                                 change, err);
     }
     return ok;
 }
@@ -227,10 +228,10 @@ bool exclusion_check_bytes(struct field_map *map, const struct field_type *type,
         char *first = size == 0 ? NULL : mem_print("$.%.*s", (int)strcspn(path, "."), path);
 
         /* Without "$.", the first name may be that of a table. */
-        ok = size == 0 || strstr(list, first) == NULL || strlist_has(&map->paths, field) ||
-             field_map_excludes(map, first + strlen("$.")) ||
+        ok = size == 0 || (i < map->cut_count && strstr(list, first) == NULL) ||
+             strlist_has(&map->paths, field) || field_map_excludes(map, first + strlen("$.")) ||
              row_refuse_table(row,
-                              "the excluded path %s leads into bytes, which the job can't read. To "
+                              "the path %s leads into bytes, which the job can't read. To "
                               "leave them out, %s",
                               path,
                               mapping_advice("exclude", list, ROW_FAULT_SIZE / 3, "%s.$.%s",

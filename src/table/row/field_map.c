@@ -14,8 +14,16 @@ enum { FIELDS_MAX = 4096 }; /* beyond that, the names are probably data */
 
 static void field_map_read_paths(struct field_map *map)
 {
+    struct strlist hashed = mapping_fields(&map->scope, map->config->table.hash);
+
     strlist_deinit(&map->paths);
     map->paths = mapping_paths(&map->scope, map->config->table.exclude);
+    map->cut_count = map->paths.count;
+    map->hashes_key = strlist_has(&hashed, "kafka_key");
+    for (size_t i = 0; i < hashed.count; i++) {
+        strlist_add(&map->paths, mem_text(hashed.items[i]));
+    }
+    strlist_deinit(&hashed);
     map->path_initials = 0;
     for (size_t i = 0; i < map->paths.count; i++) {
         if (strchr(map->paths.items[i], '.') != NULL) {
@@ -25,8 +33,9 @@ static void field_map_read_paths(struct field_map *map)
 }
 
 struct field_map *field_map_new(const struct config *config, const struct dialect *dialect,
-                                const char *topic)
+                                const char *topic, const char *route)
 {
+    const struct table_settings *settings = &config->table;
     struct field_map *map;
 
     if (!mapping_is_set(&config->table)) {
@@ -35,9 +44,9 @@ struct field_map *field_map_new(const struct config *config, const struct dialec
     map = mem_zero(sizeof(*map));
     *map = (struct field_map){.config = config,
                               .dialect = dialect,
-                              .scope = {.config = config, .topic = topic},
-                              .may_exclude =
-                                  config->table.exclude != NULL || config->table.include != NULL};
+                              .scope = {.config = config, .topic = topic, .route = route},
+                              .may_exclude = settings->exclude != NULL ||
+                                             settings->include != NULL || settings->hash != NULL};
     map->key_fields = mapping_key_fields(&map->scope);
     field_map_read_paths(map);
     mapping_types(&map->scope, &map->types);
@@ -158,16 +167,30 @@ static void field_map_spare(struct field_map *map, const char *list, bool is_spa
     strlist_deinit(&fields);
 }
 
+static bool field_map_hashes_table_key(const struct field_map *map)
+{
+    const struct table_settings *settings = &map->config->table;
+    const struct table_key *key =
+        map->key != NULL || map->def == NULL ? map->key : row_usual_key(map->def, settings);
+    bool hashes = false;
+
+    for (size_t i = map->cut_count; key != NULL && key->count == 1 && i < map->paths.count; i++) {
+        hashes |= field_map_index(map, map->paths.items[i]) == key->columns[0];
+    }
+    return hashes && settings->key != TABLE_KEY_VALUE;
+}
+
 void field_map_bind(struct field_map *map, struct table_def *def)
 {
     if (map == NULL) {
         return;
     }
     field_map_reset(map);
-    map->scope = table_def_scope(def, map->config, map->scope.topic);
+    map->scope.root = table_def_scope(def, map->config, map->scope.topic).root;
     field_map_read_paths(map);
     map->def = def;
     map->key = def == NULL ? NULL : field_map_find_key(map);
+    map->has_hashed_key = field_map_hashes_table_key(map);
     if (def == NULL) {
         return;
     }
@@ -244,11 +267,33 @@ static const char *field_map_lost_field(const struct field_map *map)
     return lost;
 }
 
+/* A record that is rewritten must keep its route, since a run may be repeated. */
+static bool field_map_check_route(const struct field_map *map, struct err *err)
+{
+    const char *route = map->config->table.route;
+
+    for (size_t i = 0; route != NULL && route[0] == '$' && i < map->paths.count; i++) {
+        const char *path = map->paths.items[i];
+        const size_t size = strlen(path);
+
+        if ((i >= map->cut_count || strchr(path, '.') != NULL) &&
+            strncasecmp(route + 2, path, size) == 0 && strchr(".", route[2 + size]) != NULL) {
+            return err_set(err, ERR_SETTINGS, 0,
+                           "output.table.route needs %s: take %s off output.table.%s", route, path,
+                           i >= map->cut_count ? "hash" : "exclude");
+        }
+    }
+    return true;
+}
+
 bool field_map_check_table(const struct field_map *map, struct err *err)
 {
     const struct table_def *def = map == NULL ? NULL : map->def;
     const char *lost = map == NULL ? NULL : field_map_lost_field(map);
 
+    if (map != NULL && !field_map_check_route(map, err)) {
+        return false;
+    }
     if (map != NULL && def == NULL && map->config->table.create_tables &&
         map->config->table.key == TABLE_KEY_VALUE && map->key_fields.count == 0) {
         return err_set(err, ERR_SETTINGS, 0,

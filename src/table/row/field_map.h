@@ -35,10 +35,13 @@ struct field_map {
     struct strlist key_fields;   /* of output.table.key.fields */
     const struct table_key *key; /* the table's key of these fields; NULL = it has none */
     struct field_type types;     /* as mapping_types gives them */
-    bool may_exclude;            /* `exclude` or `include` is set */
-    struct strlist paths;        /* of `exclude`, as mapping_paths gives them */
-    uint32_t path_initials;      /* field_map_initial of each of them that has a dot */
-    bool has_records;            /* with fields, since the start */
+    bool may_exclude;            /* `exclude`, `include` or `hash` is set */
+    struct strlist paths;   /* of `exclude`, as mapping_paths gives them; then those of `hash` */
+    size_t cut_count;       /* so many are of `exclude` */
+    bool hashes_key;        /* `hash` has kafka_key, which means a key without fields */
+    bool has_hashed_key;    /* the table's key is one column, and its field is hashed */
+    uint32_t path_initials; /* field_map_initial of each of them that has a dot */
+    bool has_records;       /* with fields, since the start */
 
     /* Private to field_map.c. */
     const struct dialect *dialect;
@@ -59,9 +62,9 @@ static inline uint32_t field_map_initial(const char *name)
     return UINT32_C(1) << (name[0] & 31);
 }
 
-/* NULL: there is no mapping. Borrows its arguments. */
+/* NULL: there is no mapping. Borrows its arguments. `route`: as in struct mapping_scope. */
 struct field_map *field_map_new(const struct config *config, const struct dialect *dialect,
-                                const char *topic);
+                                const char *topic, const char *route);
 void field_map_free(struct field_map *map); /* accepts NULL */
 
 /* The table has a new definition, which gets this map. Either may be NULL. */

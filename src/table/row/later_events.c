@@ -38,9 +38,10 @@ void later_events_deinit(struct later_events *later)
 }
 
 /* Without a key it names all rows of the range, as a truncate does. */
-static uint64_t history_name(uint32_t range, const struct table_key *key, const struct cell *cells)
+static uint64_t history_name(uint32_t range, const struct row *row, const struct cell *cells)
 {
-    uint64_t name = range;
+    const struct table_key *key = row == NULL ? NULL : row->key;
+    uint64_t name = key == NULL ? range : hash_join(range, row->table);
 
     for (size_t i = 0; key != NULL && i < key->count; i++) {
         const struct bytes text = cells[key->columns[i]].text;
@@ -120,7 +121,7 @@ void later_events_note(struct later_events *later, const struct change *change,
     if (is_own || !fits || row->key == NULL || row->op == ROW_SKIP) {
         return;
     }
-    history = history_find(later, history_name(record->range, row->key, row->cells));
+    history = history_find(later, history_name(record->range, row, row->cells));
     if (history != NULL && (row->op == ROW_WRITE || row->op == ROW_REPLACE)) {
         *(row->lacks_values || later->merges ? &history->patched : &history->written) =
             record->offset;
@@ -129,7 +130,7 @@ void later_events_note(struct later_events *later, const struct change *change,
         history->moved = change->new_key.json != NULL ? record->offset : history->moved;
     }
     if (row->op == ROW_REPLACE) {
-        history = history_find(later, history_name(record->range, row->key, row->others));
+        history = history_find(later, history_name(record->range, row, row->others));
         if (history != NULL) {
             history->deleted = record->offset;
         }
@@ -178,7 +179,7 @@ static void spare_second_key(struct later_events *later, size_t record, size_t n
 {
     const struct input_record *items = later->retried->items;
     const struct row_history *second =
-        history_ask(later, history_name(items[record].range, row->key, row->others));
+        history_ask(later, history_name(items[record].range, row, row->others));
     /* The new key's insert may be in another partition. */
     const struct retried_event *insert = next == SIZE_MAX ? NULL : &later->events[next];
 
@@ -214,7 +215,7 @@ void later_events_judge(struct later_events *later, size_t record, size_t next, 
     }
     later->merges = settings->upsert == TABLE_UPSERT_MERGE && !is_event;
     all = history_ask(later, history_name(input->range, NULL, NULL));
-    event->history = history_ask(later, history_name(input->range, row->key, row->cells));
+    event->history = history_ask(later, history_name(input->range, row, row->cells));
     if (row->key != NULL && (row->op == ROW_MOVE || row->op == ROW_REPLACE)) {
         spare_second_key(later, record, next, row);
     }

@@ -367,6 +367,7 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
     };
 
     row_reserve(row, def->count + 1);
+    row->table = def->subject;
     row->is_table_fault = false;
     row->fault[0] = '\0';
     row->may_have_new_key = row->lacks_values = row->delete_follows = row->has_misfit = false;

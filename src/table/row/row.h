@@ -61,6 +61,7 @@ enum {
 /* Zero at first. Its memory is reused from record to record, for any table. */
 struct row {
     enum row_op op;
+    uint64_t table;              /* the `subject` of its table */
     const struct table_key *key; /* NULL = no key identifies the row */
     struct cell *cells, *others; /* one for each of the table's columns */
     bool is_insert;              /* the source had no row with its key before */
@@ -111,6 +112,14 @@ bool row_match_usual(struct row *row, const struct table_def *def, const struct 
  * each record is a new row. */
 const struct table_key *row_usual_key(const struct table_def *def,
                                       const struct table_settings *settings);
+
+/* True: the table takes each record as a new row, so it takes no delete. */
+static inline bool row_is_always_new(const struct table_def *def,
+                                     const struct table_settings *settings)
+{
+    return def->is_appended ||
+           (settings->key != TABLE_KEY_KEY && row_usual_key(def, settings) == NULL);
+}
 
 /* Fills `fault` with "SUBJECT: WHY", and returns false. */
 bool row_refuse(struct row *row, const char *subject, const char *format, ...)

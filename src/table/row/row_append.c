@@ -4,6 +4,7 @@
 
 #include "base/hash_set.h"
 #include "base/log.h"
+#include "protocol/rows.h"
 #include "table/value/cell_fit.h"
 #include "table/def/table_form.h"
 #include "table/row/exclusion.h"
@@ -104,8 +105,19 @@ static enum cell_fit appending_fill_cell(struct appending *appending, struct cel
 {
     static const struct field_type BYTES = {.kind = FIELD_BYTES};
     const struct cell_rules *rules = &appending->builder->rules;
+    const struct field_type *given = cell_given_type(rules->given, column->name, field.type);
+    const struct bytes text = change_json_text(field.json);
+    yyjson_val number = {0};
     enum cell_fit fit;
 
+    /* output.table.types says that "19.90" is a number. Only kafka_raw tells of its quotes. */
+    if (given != NULL && yyjson_is_str(field.json) && rows_looks_like_number(text) &&
+        (given->kind == FIELD_VARIABLE_DECIMAL || given->kind == FIELD_INT64 ||
+         given->kind == FIELD_FLOAT64)) {
+        yyjson_set_raw(&number, text.at, (size_t)text.size);
+        field.json = &number;
+        appending->needs_raw |= !appending->may_exclude;
+    }
     if (cell_fit_is_for_other_type(column, field)) {
         return FIT_NONE;
     }

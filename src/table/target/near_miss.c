@@ -83,8 +83,8 @@ bool near_miss_judge(const struct targets *targets, struct target *target,
     }
     if (has_values) {
         char *setting = near_miss_setting(field, column->name);
-        const struct mapping_scope scope =
-            table_def_scope(target->def, targets->config, target->topics.items[0]);
+        const struct mapping_scope scope = {
+            .config = targets->config, .topic = target->topics.items[0], .route = target->route};
         char *name = mapping_column(&scope, field);
         char *quoted = strbuf_quote(name, '"');
 

@@ -18,7 +18,7 @@ static bool topic_may_be_partition(const struct targets *targets, const struct t
     for (size_t i = 0; i < targets->topic_count; i++) {
         const struct source_table *other = &targets->topics[i]->drift.source;
 
-        if (strcmp(targets->topics[i]->topic, root) == 0) {
+        if (strcmp(targets->topics[i]->name, root) == 0) {
             const size_t common = source_table_count_common(own, other);
 
             return other->count > 0

@@ -6,6 +6,7 @@
 #ifndef STORED_MAPPING_H
 #define STORED_MAPPING_H
 
+#include "config/config_format.h"
 #include "table/target/target.h"
 
 #define STATE_MAPPING "mapping" /* its kind in oncesink_state */
@@ -39,5 +40,19 @@ MUST_CHECK bool stored_mapping_check_moves(const struct targets *targets, const 
 /* output.table.names has left `lower` or `snake`. The column firstname doesn't tell how its field
  * is spelled, so only a record can show that it has moved (near_miss.h). */
 bool stored_mapping_hides_moves(const char *stored);
+
+/* ---- for stored_mapping_moves.c ---- */
+
+#define STORED_SECRET      "output.table.hash.secret = fingerprint "
+#define STORED_STRING_KEYS "key.format = " FORMAT_STRING "\n"
+
+/* The rest of the line that begins so, for the caller to free; NULL = there is none. */
+char *stored_mapping_value(const char *stored, const char *beginning);
+enum table_names_setting stored_mapping_names(const char *stored);
+
+static inline bool config_has_string_keys(const struct config *config)
+{
+    return config->key_format != NULL && strcmp(config->key_format, FORMAT_STRING) == 0;
+}
 
 #endif

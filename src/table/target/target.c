@@ -5,12 +5,14 @@
 #include "base/strbuf.h"
 #include "base/strlist.h"
 #include "config/config_format.h"
+#include "config/config_route.h"
 #include "protocol/rows.h"
 #include "table/ddl/append.h"
 #include "table/def/table_form.h"
 #include "table/row/headers.h"
 #include "table/row/jdbc.h"
 #include "table/def/soft_delete.h"
+#include "table/target/routes.h"
 #include "table/target/stored_mapping.h"
 
 #include <ctype.h>
@@ -45,9 +47,11 @@ char *target_name_in_database(const char *schema, const char *table)
 }
 
 /* A dot in the setting separates schema and table. A dot in a topic's name doesn't. */
-static void target_name(struct target *target, const struct targets *targets, const char *topic)
+static void target_name(struct target *target, const struct targets *targets, const char *topic,
+                        const char *route)
 {
-    char *pattern = mapping_pattern(targets->config, topic);
+    char *pattern = strbuf_replace(mapping_pattern(targets->config, topic), ROUTE_PLACE,
+                                   route != NULL ? route : ROUTE_PLACE);
     bool is_ledger = targets->dialect->is_ledger;
     const char *dot = strchr(pattern, '.');
     char *before = mem_print("%.*s", dot == NULL ? 0 : (int)(dot - pattern), pattern);
@@ -82,6 +86,9 @@ static void target_free(struct target *target)
     free(target->name);
     free(target->sql_name);
     free(target->schema);
+    free(target->route);
+    free(target->value);
+    free(target->fillers);
     free(target->near_miss.field);
     strlist_deinit(&target->topics);
     unplaced_fields_deinit(&target->unplaced);
@@ -92,11 +99,31 @@ static void target_free(struct target *target)
     free(target);
 }
 
-static struct target *targets_add(struct targets *targets, const char *topic)
+static struct target *target_new(const struct targets *targets, const char *topic,
+                                 const char *route)
 {
     struct target *target = mem_zero(sizeof(*target));
 
-    target_name(target, targets, topic);
+    target_name(target, targets, topic, route);
+    target->route = route != NULL && route[0] != '\0' ? mem_text(route) : NULL;
+    target->alter.settings = &targets->config->table;
+    target->schemas.has_string_keys = config_has_string_keys(targets->config);
+    return target;
+}
+
+char *targets_name_table(const struct targets *targets, const char *topic, const char *route)
+{
+    struct target *target = target_new(targets, topic, route);
+    char *name = mem_text(target->name);
+
+    target_free(target);
+    return name;
+}
+
+static struct target *targets_add(struct targets *targets, const char *topic, const char *route)
+{
+    struct target *target = target_new(targets, topic, route);
+
     for (size_t i = 0; i < targets->count; i++) {
         const char *name = targets->items[i]->name;
 
@@ -106,9 +133,6 @@ static struct target *targets_add(struct targets *targets, const char *topic)
         }
     }
     target->index = targets->count;
-    target->alter.settings = &targets->config->table;
-    target->schemas.has_string_keys = targets->config->key_format != NULL &&
-                                      strcmp(targets->config->key_format, FORMAT_STRING) == 0;
     targets->items = mem_grow(targets->items, targets->count + 1, sizeof(*targets->items));
     targets->items[targets->count++] = target;
     return target;
@@ -123,12 +147,30 @@ struct targets *targets_new(const struct config *config)
     targets->dialect = config->database != NULL ? &DIALECT_POSTGRES : &DIALECT_SQLITE;
     /* A table with a fixed name is a target even if input.topics' pattern matches nothing yet. */
     if (mapping_has_one_table(config)) {
-        (void)targets_add(targets, "");
+        (void)targets_add(targets, "", NULL);
+    }
+    if (config->table.route != NULL) {
+        targets->unrouted = target_new(targets, "", NULL);
+        targets->unrouted->claim = CLAIM_REFUSED;
     }
     for (size_t i = 0; i < config->input_topics.count; i++) {
         (void)targets_find(targets, config->input_topics.items[i]);
     }
     return targets;
+}
+
+static void topic_target_free(struct topic_target *topic)
+{
+    for (size_t i = 0; i < topic->route_count; i++) {
+        free(topic->routes[i].value);
+    }
+    field_map_free(topic->map);
+    drift_deinit(&topic->drift);
+    repeats_reset(&topic->repeats, NULL);
+    free(topic->routes);
+    free(topic->tables);
+    free(topic->name);
+    free(topic);
 }
 
 void targets_free(struct targets *targets)
@@ -144,42 +186,129 @@ void targets_free(struct targets *targets)
         target_free(targets->items[i]);
     }
     for (size_t i = 0; i < targets->topic_count; i++) {
-        field_map_free(targets->topics[i]->map);
-        drift_deinit(&targets->topics[i]->drift);
-        repeats_reset(&targets->topics[i]->repeats, NULL);
-        free(targets->topics[i]);
+        topic_target_free(targets->topics[i]);
     }
+    if (targets->unrouted != NULL) {
+        target_free(targets->unrouted);
+    }
+    strlist_deinit(&targets->created);
     strlist_deinit(&targets->judged_entries);
     free(targets->items);
     free(targets->topics);
     free(targets);
 }
 
-struct topic_target *targets_find_topic(struct targets *targets, const char *topic)
+/* NULL: none has that name, and *at_out is where it belongs. */
+static struct topic_target *targets_search(const struct targets *targets, const char *name,
+                                           size_t *at_out)
 {
-    struct target *target;
-    struct topic_target *added;
     struct search search = {.until = targets->topic_count};
 
     while (search_next(&search)) {
-        int order = strcmp(targets->topics[search.at]->topic, topic);
+        int order = strcmp(targets->topics[search.at]->name, name);
 
         if (order == 0) {
             return targets->topics[search.at];
         }
         search_narrow(&search, order < 0);
     }
-    target = targets_add(targets, topic);
-    strlist_add(&target->topics, mem_text(topic));
+    *at_out = search.at;
+    return NULL;
+}
+
+/* Takes `name`. */
+static struct topic_target *targets_join(struct targets *targets, struct target *target,
+                                         const char *topic, char *name)
+{
+    struct topic_target *added = mem_zero(sizeof(*added));
+    const char *slash = strchr(name, '/');
+    size_t at = 0;
+
+    (void)targets_search(targets, name, &at);
     targets->topics = mem_grow(targets->topics, targets->topic_count + 1, sizeof(*targets->topics));
-    memmove(&targets->topics[search.at + 1], &targets->topics[search.at],
-            (targets->topic_count++ - search.at) * sizeof(*targets->topics));
-    added = targets->topics[search.at] = mem_zero(sizeof(*added));
+    memmove(&targets->topics[at + 1], &targets->topics[at],
+            (targets->topic_count++ - at) * sizeof(*targets->topics));
+    targets->topics[at] = added;
+    strlist_add(&target->topics, mem_text(topic));
+    target->fillers = mem_grow(target->fillers, target->topics.count, sizeof(*target->fillers));
+    target->fillers[target->topics.count - 1] = added;
     added->topic = target->topics.items[target->topics.count - 1];
+    added->name = name;
     added->target = target;
-    added->map = added->drift.map = field_map_new(targets->config, targets->dialect, added->topic);
+    added->map = added->drift.map = field_map_new(targets->config, targets->dialect, added->topic,
+                                                  slash != NULL ? slash + 1 : NULL);
     field_map_bind(added->map, target->def);
     return added;
+}
+
+static void topic_add_table(struct topic_target *topic, struct topic_target *table)
+{
+    topic->tables = mem_grow(topic->tables, topic->table_count + 1, sizeof(*topic->tables));
+    topic->tables[topic->table_count++] = table;
+}
+
+struct topic_target *targets_find_topic(struct targets *targets, const char *topic)
+{
+    struct topic_target *found = targets_search(targets, topic, &(size_t){0});
+
+    if (found == NULL && targets->unrouted != NULL) {
+        found = targets_join(targets, targets->unrouted, topic, mem_text(topic));
+        routes_open(targets, found);
+    } else if (found == NULL) {
+        found = targets_join(targets, targets_add(targets, topic, NULL), topic, mem_text(topic));
+        topic_add_table(found, found);
+    }
+    return found;
+}
+
+struct topic_target *targets_add_route(struct targets *targets, struct topic_target *topic,
+                                       const char *route)
+{
+    struct target *target = targets_add(targets, topic->topic, route);
+    struct topic_target *table;
+
+    for (size_t i = 0; i < topic->table_count; i++) {
+        if (topic->tables[i]->target == target) {
+            return topic->tables[i];
+        }
+    }
+    table = targets_join(targets, target, topic->topic, mem_print("%s/%s", topic->topic, route));
+    topic_add_table(topic, table);
+    return table;
+}
+
+struct target **targets_list(struct targets *targets, const struct definition *definition,
+                             const struct batch *batch, size_t *count_out)
+{
+    const size_t count = batch != NULL ? batch->range_count : definition->input_count;
+    struct target **list;
+    bool *is_listed;
+
+    *count_out = 0;
+    if (targets == NULL) {
+        return NULL;
+    }
+    for (size_t i = 0; i < definition->input_count; i++) {
+        (void)targets_find_topic(targets, definition->inputs[i].topic);
+    }
+    list = mem_array(targets->count, sizeof(*list));
+    is_listed = mem_array(targets->count, sizeof(*is_listed));
+    for (size_t i = 0; i < count; i++) {
+        const size_t input = batch != NULL ? batch->ranges[i].input : i;
+        const struct topic_target *topic =
+            targets_find_topic(targets, definition->inputs[input].topic);
+
+        for (size_t t = 0; t < topic->table_count; t++) {
+            struct target *target = topic->tables[t]->target;
+
+            if (target_is_ours(target) && !is_listed[target->index]) {
+                is_listed[target->index] = true;
+                list[(*count_out)++] = target;
+            }
+        }
+    }
+    free(is_listed);
+    return list;
 }
 
 struct target *targets_find(struct targets *targets, const char *topic)
@@ -246,7 +375,7 @@ bool target_define(struct targets *targets, struct target *target, struct table_
     }
     if (def != NULL && (target->def == NULL || def->form != target->def->form)) {
         for (size_t i = 0; i < target->topics.count; i++) { /* for keeps_old_forms */
-            targets_find_topic(targets, target->topics.items[i])->is_published = false;
+            target->fillers[i]->is_published = false;
         }
     }
     if (def != NULL) {
@@ -262,7 +391,7 @@ bool target_define(struct targets *targets, struct target *target, struct table_
     table_def_free(target->def);
     target->def = def;
     for (size_t i = 0; i < target->topics.count; i++) {
-        field_map_bind(targets_find_topic(targets, target->topics.items[i])->map, def);
+        field_map_bind(target->fillers[i]->map, def);
     }
     targets->needs_ranks = true;
     return true;
@@ -271,8 +400,12 @@ bool target_define(struct targets *targets, struct target *target, struct table_
 static bool target_check_sharing(const struct targets *targets, struct target *target,
                                  struct err *err)
 {
-    if (target->topics.count < 2 || target->is_sharing_told ||
-        strchr(targets->config->output_table, '{') == NULL) {
+    const char *place = strchr(targets->config->output_table, '{');
+
+    while (place != NULL && strncmp(place, ROUTE_PLACE, strlen(ROUTE_PLACE)) == 0) {
+        place = strchr(place + 1, '{');
+    }
+    if (target->topics.count < 2 || target->is_sharing_told || place == NULL) {
         return true;
     }
     if (targets->config->table.match != NULL) { /* a router often joins shards */
@@ -365,8 +498,7 @@ bool target_check(struct targets *targets, struct target *target, struct err *er
         return false;
     }
     for (size_t i = 0; i < target->topics.count; i++) {
-        if (!field_map_check_table(targets_find_topic(targets, target->topics.items[i])->map,
-                                   err)) {
+        if (!field_map_check_table(target->fillers[i]->map, err)) {
             return false;
         }
     }

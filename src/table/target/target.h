@@ -23,14 +23,30 @@ struct unplaced_fields {
     bool has_twin;       /* one differs only in case from a field that has a column */
 };
 
+/* Whether the job may fill the table. routes.h says why it may not. */
+enum target_claim {
+    CLAIM_LISTED,  /* the settings name it */
+    CLAIM_OPEN,    /* a record's value names it, and nobody has looked for it yet */
+    CLAIM_HELD,    /* the job has created it for that value */
+    CLAIM_REFUSED, /* something else has its name */
+};
+
 struct target {
-    size_t index;          /* among the targets */
-    char *name;            /* see target_name_in_database; unquoted in the ledger */
-    char *sql_name;        /* in quotes, since it may be an SQL keyword */
-    char *schema;          /* in quotes; NULL = none is named */
-    struct strlist topics; /* that fill it */
-    bool is_compacted;     /* the brokers say so of these topics; asked before any DDL */
-    bool has_upsert;       /* the job has written a row; false = not asked yet */
+    size_t index;                  /* among the targets */
+    char *name;                    /* see target_name_in_database; unquoted in the ledger */
+    char *sql_name;                /* in quotes, since it may be an SQL keyword */
+    char *schema;                  /* in quotes; NULL = none is named */
+    struct strlist topics;         /* that fill it */
+    struct topic_target **fillers; /* one for each of them */
+    bool is_compacted;             /* the brokers say so of these topics; asked before any DDL */
+    bool has_upsert;               /* the job has written a row; false = not asked yet */
+
+    /* With output.table.route. */
+    char *route; /* what has replaced {route} in its name; NULL = nothing has */
+    char *value; /* the first route that leads to it */
+    enum target_claim claim;
+    bool was_created;       /* the database says that the job has created it */
+    int64_t routed_records; /* in this run */
 
     struct table_def *def; /* NULL = it is missing, or the catalog wasn't asked yet */
     int64_t asked_ms;      /* when the catalog was asked, CLOCK_MONOTONIC; 0 = never */
@@ -56,9 +72,20 @@ struct target {
     int64_t was_empty_at;     /* the table was empty before it */
 };
 
+struct route {
+    char *value;
+    struct topic_target *table;
+};
+
+/* A topic and a table that it fills. With routes, the topic has one without a table, too. */
 struct topic_target {
     char *topic;
+    char *name; /* the topic's; TOPIC/ROUTE for a routed table */
     struct target *target;
+    struct topic_target **tables; /* of a topic: itself, or its routed tables */
+    size_t table_count;
+    struct route *routes; /* by value */
+    size_t route_count;
     struct field_map *map; /* NULL = there is no mapping */
     struct drift drift;
     struct repeats repeats;
@@ -76,7 +103,11 @@ struct targets {
     enum partitioned_key partitioned_key; /* the job's, for the setting's `auto` (table_form.h) */
     uint64_t mapping_id;                  /* as stored_mapping_id */
     bool hides_moves;                     /* as stored_mapping_hides_moves */
-    bool needs_ranks;                     /* a definition has changed */
+    struct target
+        *unrouted;          /* stands for no table, and isn't an item; NULL = there are no routes */
+    struct strlist created; /* for routes_note_created: a table's name, then its value */
+    bool has_read_created, is_skip_told;
+    bool needs_ranks; /* a definition has changed */
     bool must_reread; /* the catalog, before fields without a column are refused */
     bool has_mysql;   /* some topic is from MySQL or MariaDB, and the log has said so */
 
@@ -90,9 +121,26 @@ struct targets {
 struct targets *targets_new(const struct config *config);
 void targets_free(struct targets *targets); /* accepts NULL */
 
-/* The topic's table, which is added if it is new. */
+/* The topic's table, which is added if it is new. With routes that is `unrouted`: use `tables`. */
 struct target *targets_find(struct targets *targets, const char *topic);
 struct topic_target *targets_find_topic(struct targets *targets, const char *topic);
+
+/* The tables of the batch's ranges, each once. Without a batch, those of all the definition's
+ * inputs. The caller frees the array. `targets` may be NULL. */
+struct target **targets_list(struct targets *targets, const struct definition *definition,
+                             const struct batch *batch, size_t *count_out);
+
+/* For routes.c: the table that the topic has with `route` in place of {route}, which is added if it
+ * is new; or only the name that it would have, for the caller to free. */
+struct topic_target *targets_add_route(struct targets *targets, struct topic_target *topic,
+                                       const char *route);
+char *targets_name_table(const struct targets *targets, const char *topic, const char *route);
+
+/* False: the job must not read or write a table of that name. */
+static inline bool target_is_ours(const struct target *target)
+{
+    return target->claim == CLAIM_LISTED || target->claim == CLAIM_HELD;
+}
 
 /* All topics need to be compared with oncesink_source again. Accepts NULL. */
 void targets_unpublish(struct targets *targets);

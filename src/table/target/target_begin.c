@@ -43,7 +43,8 @@ char *target_doubt_name(const struct targets *targets, const struct target *targ
     char *name =
         target->schema != NULL ? mem_print("%s.%s", target->schema, quoted) : mem_text(quoted);
     /* Debezium writes _ for each letter outside ASCII, so such names have nothing to compare. */
-    bool is_near = other[strspn(other, NEAR_MISS_SEPARATORS)] != '\0' &&
+    bool is_near = target->claim == CLAIM_LISTED &&
+                   other[strspn(other, NEAR_MISS_SEPARATORS)] != '\0' &&
                    near_miss_names(name, target->sql_name);
 
     for (size_t i = 0; is_near && i < targets->count; i++) {
@@ -72,7 +73,13 @@ const char *targets_advise_replica(struct targets *targets, const char *topic)
             return NULL;
         }
     }
-    return topic_is_of_postgres(targets_find_topic(targets, topic)) ? REPLICA_ADVICE : NULL;
+    for (size_t i = 0; i < targets->topic_count; i++) {
+        if (strcmp(targets->topics[i]->topic, topic) == 0 &&
+            topic_is_of_postgres(targets->topics[i])) {
+            return REPLICA_ADVICE;
+        }
+    }
+    return NULL;
 }
 
 /* A member of the definition's JSON; NULL = it has none. */

@@ -23,7 +23,7 @@ static void targets_judge_entry(struct targets *targets, const char *setting, co
         bool is_meant = strchr(field, '.') == NULL;
 
         is_found |= field_map_has(map, field) || field_map_has(map, entry) ||
-                    strlist_has(&map->key_fields, field);
+                    strlist_has(&map->key_fields, field) || strcmp(entry, "kafka_key") == 0;
         is_missed |= is_meant && map->has_records;
         may_come |= is_meant && !map->has_records;
     }
@@ -80,6 +80,7 @@ void targets_warn_of_entries(struct targets *targets)
         targets->read_topics = read_topics;
         targets_judge_list(targets, "rename", settings->rename);
         targets_judge_list(targets, "exclude", settings->exclude);
+        targets_judge_list(targets, "hash", settings->hash);
         targets_judge_list(targets, "include", settings->include);
         targets_judge_list(targets, "key.fields", settings->key_fields);
     }

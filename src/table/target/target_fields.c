@@ -45,11 +45,12 @@ static bool table_takes_member(const struct table_def *def, const struct table_s
 
 /* An entry for that setting; the caller frees it. In `exclude`, TABLE.FIELD would also drop FIELD
  * inside a field that is named like the table. So it gets TABLE.$.FIELD, if a path can name it. */
-static char *entry_of_field(const struct targets *targets, const struct change *change,
-                            const char *setting, const char *field)
+static char *entry_of_field(const struct targets *targets, const struct target *target,
+                            const struct change *change, const char *setting, const char *field)
 {
     const bool is_path = strcmp(setting, "exclude") == 0 && strpbrk(field, "[]\".") == NULL;
-    char *table = mapping_topic_table(targets->config, change->topic);
+    char *table = mapping_scope_table(&(struct mapping_scope){
+        .config = targets->config, .topic = change->topic, .route = target->route});
     char *entry = mem_print("%s.%s%s", table, is_path ? "$." : "", field);
 
     free(table);
@@ -58,10 +59,11 @@ static char *entry_of_field(const struct targets *targets, const struct change *
 
 /* The line that adds the field to the setting `name`, which has `list` so far. */
 static struct mapping_advice advice_of_field(const struct targets *targets,
+                                             const struct target *target,
                                              const struct change *change, const char *name,
                                              const char *list, const char *field)
 {
-    char *entry = entry_of_field(targets, change, name, field);
+    char *entry = entry_of_field(targets, target, change, name, field);
     const struct mapping_advice line = mapping_advice(name, list, ROW_FAULT_SIZE / 4, "%s", entry);
 
     free(entry);
@@ -128,21 +130,21 @@ static void target_note_field(const struct targets *targets, struct target *targ
     const char *column = field_map_column_name(target->def->map, field);
     const struct column *alike = table_def_column_alike(target->def, column);
     const bool has_twin = alike != NULL;
-    char *entry = entry_of_field(targets, change, "rename", field);
+    char *entry = entry_of_field(targets, target, change, "rename", field);
 
     strlist_add(&fields->names, mem_text(field));
     if (meant != NULL) {
         strlist_add(&fields->renames, mem_print("%s:%s", entry, meant->name));
     } else if (has_twin && target->def->dialect->ignores_case) {
         /* Without an entry of its own, the other field would count as misspelt. */
-        char *twin = entry_of_field(targets, change, "rename", alike->name);
+        char *twin = entry_of_field(targets, target, change, "rename", alike->name);
 
         strlist_add_once(&fields->renames, mem_print("%s:%s", twin, alike->name));
         strlist_add(&fields->renames,
                     mem_print("%s:%s_%zu", entry, field, fields->names.count + 1));
         free(twin);
     } else {
-        strlist_add(&fields->excludes, entry_of_field(targets, change, "exclude", field));
+        strlist_add(&fields->excludes, entry_of_field(targets, target, change, "exclude", field));
         fields->has_impossible |= !field_map_may_add(target->def, name);
         fields->has_twin |= has_twin;
     }
@@ -150,9 +152,11 @@ static void target_note_field(const struct targets *targets, struct target *targ
 }
 
 /* With output.table.include, a table whose fields were forgotten would get only its key. */
-static bool target_check_included(const struct targets *targets, const struct table_def *def,
+static bool target_check_included(const struct targets *targets, const struct target *target,
                                   const struct change *change, struct row *row)
 {
+    const struct table_def *def = target->def;
+
     for (size_t i = 0; i < def->count; i++) {
         if (def->columns[i].source == FROM_FIELD && !field_map_spares(def, i)) {
             const struct column *column = &def->columns[i];
@@ -160,8 +164,9 @@ static bool target_check_included(const struct targets *targets, const struct ta
             struct mapping_advice line;
 
             name = name != NULL ? name : row_part_name(def, &change->row, column);
-            line = advice_of_field(targets, change, "include", targets->config->table.include,
-                                   name != NULL ? change_json_name(name) : column->name);
+            line =
+                advice_of_field(targets, target, change, "include", targets->config->table.include,
+                                name != NULL ? change_json_name(name) : column->name);
             return row_refuse_table(
                 row,
                 "output.table.include names no column of %s, so that table would get "
@@ -173,9 +178,10 @@ static bool target_check_included(const struct targets *targets, const struct ta
 }
 
 /* The value has only `schema` and `payload`, and its `schema` is a name such as "orders.v1". */
-static bool target_check_schema_field(const struct targets *targets, const struct table_def *def,
+static bool target_check_schema_field(const struct targets *targets, const struct target *target,
                                       struct change *change, struct row *row)
 {
+    const struct table_def *def = target->def;
     const struct table_settings *settings = &targets->config->table;
 
     if (table_takes_member(def, settings, change, "schema") ||
@@ -187,7 +193,8 @@ static bool target_check_schema_field(const struct targets *targets, const struc
         "%s has no column for the field schema: of a value with only schema and "
         "payload, the payload is the row. To keep the whole value, add a column "
         "kafka_value. To leave the field out, %s",
-        def->name, advice_of_field(targets, change, "exclude", settings->exclude, "schema").text);
+        def->name,
+        advice_of_field(targets, target, change, "exclude", settings->exclude, "schema").text);
 }
 
 bool target_fields_note(const struct targets *targets, struct target *target, struct change *change,
@@ -202,8 +209,8 @@ bool target_fields_note(const struct targets *targets, struct target *target, st
         return true;
     }
     if ((field_map_includes_nothing(def->map) &&
-         !target_check_included(targets, def, change, row)) ||
-        (change->has_false_schema && !target_check_schema_field(targets, def, change, row))) {
+         !target_check_included(targets, target, change, row)) ||
+        (change->has_false_schema && !target_check_schema_field(targets, target, change, row))) {
         return false;
     }
     if (row->extra_count == 0 || table_takes_member(def, settings, change, "after") ||

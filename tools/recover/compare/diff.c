@@ -392,7 +392,7 @@ bool diff_describe(struct diff *diff, struct diff_table *table, struct err *err)
         facts.defs[side] = table->defs[side];
         facts.relations[side] = &table->relations[side];
     }
-    field_map_bind(field_map_new(diff->config, &DIALECT_POSTGRES, table->topic),
+    field_map_bind(field_map_new(diff->config, &DIALECT_POSTGRES, table->topic, NULL),
                    table->defs[IN_COPY]);
     comparison_init(&table->comparison, &facts);
     table->columns_differ = mem_array(table->comparison.count, sizeof(*table->columns_differ));

@@ -80,6 +80,7 @@ static bool old_rows_judge(struct old_rows *rows, struct err *harm, struct err *
                 rows->topic, def->name);
         rows->survey->answer.lost.is_unknown = true;
     }
+    free(rows->where);
     rows->where = old_offsets_condition(def, use, rows->topic);
     if (!old_rows_exist(rows, &exist, err)) {
         return false;
@@ -117,8 +118,13 @@ static bool old_rows_ask(struct survey *survey, const char *topic, struct err *h
          pipeline_open(config, scratch, 0, &pipeline, &err) &&
          (rows.admin == NULL || database_admin_load_tables(rows.admin, pipeline, &err));
     if (ok) {
-        rows.target = targets_find(output_table_targets(pipeline->table), topic);
-        ok = old_rows_judge(&rows, harm, &err);
+        const struct topic_target *input =
+            targets_find_topic(output_table_targets(pipeline->table), topic);
+
+        for (size_t i = 0; ok && i < input->table_count; i++) {
+            rows.target = input->tables[i]->target;
+            ok = old_rows_judge(&rows, harm, &err);
+        }
     }
     if (!ok && harm == NULL) {
         fprintf(stderr, "warning: the table of '%s' can't be checked: %s\n", topic, err.text);

@@ -1,0 +1,194 @@
+#include "table/row/hashing.h"
+
+#include "base/hmac.h"
+#include "protocol/packed_headers.h"
+#include "table/row/cutting.h"
+
+#include <strings.h>
+#include <yyjson.h>
+
+/* ---- values ---- */
+
+static struct bytes hashing_run(struct field_map *map, struct bytes text,
+                                const struct change_part *part, struct records *records)
+{
+    struct cutting cutting = {.map = map, .hashed = CUTTING_HASHES, .key.size = -1};
+
+    return cutting_run(&cutting, text, part, records);
+}
+
+/* A change of a key has the other key in a header, with or without Connect's envelope. */
+static struct bytes hashing_run_headers(struct field_map *map, const struct input_record *record,
+                                        struct records *records)
+{
+    const struct bytes keys[] = {change_header(record, "newkey"), change_old_key(record)};
+    struct bytes rest = record->headers;
+    struct buffer block = {0};
+    struct bytes name;
+    struct bytes value;
+
+    if (keys[0].size <= 0 && keys[1].size <= 0) {
+        return rest;
+    }
+    while (rest.size > 0 && packed_headers_take(&rest, &name, &value)) {
+        if (value.size > 0 && (value.at == keys[0].at || value.at == keys[1].at)) {
+            const struct bytes text = records_copy(records, value); /* with its zero byte */
+            const bool has_envelope = strncmp(text.at, "{\"schema\":", strlen("{\"schema\":")) == 0;
+
+            value = hashing_run(map, text,
+                                &(struct change_part){.text.at = has_envelope ? NULL : text.at},
+                                records);
+        }
+        packed_headers_add(&block, name, value);
+    }
+    value = records_copy(records, (struct bytes){.at = block.at, .size = (int64_t)block.size});
+    buffer_deinit(&block);
+    return value;
+}
+
+/* The text of a key without fields; null = it has fields, or is null. */
+static struct bytes key_plain_text(const struct change_part *key)
+{
+    if (yyjson_is_obj(key->json)) {
+        return (struct bytes){.size = -1};
+    }
+    return yyjson_is_raw(key->json) ? change_json_text(key->json) : key->text;
+}
+
+bool hashing_apply(struct field_map *map, struct change *change, struct records *records,
+                   struct input_record *record)
+{
+    const struct bytes plain_key = key_plain_text(&change->key);
+    struct cutting cutting = {
+        .map = map, .hashed = CUTTING_HASHES, .is_event = change->event != NULL, .key = plain_key};
+
+    if (map->config->table.hash == NULL || record->is_hashed) {
+        return false;
+    }
+    record->is_hashed = true;
+    if (change->row.json != NULL || change->before.json != NULL) {
+        const struct bytes value =
+            cutting_run(&cutting, change_value(change), &change->row, records);
+
+        if (cutting.cuts > 0) {
+            record->value = value;
+            record->schema = 0;
+        }
+    }
+    if (yyjson_is_obj(change->key.json)) {
+        record->key = hashing_run(map, record->key, &change->key, records);
+    } else if (map->hashes_key && plain_key.size >= 0) {
+        const struct hmac hmac =
+            hmac_of(map->config->table.hash_secret, plain_key.at, (size_t)plain_key.size);
+
+        record->key = records_copy(records, (struct bytes){hmac.hex, sizeof(hmac.hex) - 1});
+    } else {
+        record->key_needs_hash = cutting.has_cut_key;
+    }
+    record->headers = hashing_run_headers(map, record, records);
+    return true;
+}
+
+bool hashing_check_key(const struct field_map *map, const struct change *change, struct row *row)
+{
+    const char *list = map->config->table.hash;
+
+    if (list == NULL || map->hashes_key || key_plain_text(&change->key).size < 0 ||
+        !(map->has_hashed_key || (change->record->key_needs_hash && field_map_takes_key(map)))) {
+        return true;
+    }
+    return row_refuse_table(row,
+                            "the table would get the keys of the topic '%s', and these are values "
+                            "that output.table.hash names. To hash them, too, %s",
+                            map->scope.topic,
+                            mapping_advice("hash", list, ROW_FAULT_SIZE / 2, "kafka_key").text);
+}
+
+/* ---- types ---- */
+
+void hashed_types_deinit(struct hashed_types *types)
+{
+    while (types->count > 0) {
+        free(types->blocks[--types->count]);
+    }
+    free(types->blocks);
+    types->blocks = NULL;
+}
+
+/* The copies borrow all that the types point to. */
+static struct field_type *hashed_types_copy(struct hashed_types *types,
+                                            const struct field_type *first, size_t count)
+{
+    struct field_type *block = mem_array(count, sizeof(*block));
+
+    types->blocks = mem_grow(types->blocks, types->count + 1, sizeof(*types->blocks));
+    types->blocks[types->count++] = block;
+    return memcpy(block, first, count * sizeof(*block));
+}
+
+/* `type` is a copy already. `path`: the names that lead from it to the hashed value. A default on
+ * the way would be a clear value. */
+static void type_hash(struct field_type *type, const char *path, struct hashed_types *types)
+{
+    const size_t size = strcspn(path, ".");
+    const char *rest = path + size + (path[size] == '.' ? 1 : 0);
+
+    type->has_default = false;
+    type->default_value = NULL;
+    type->avro_union = NULL;
+    if (path[0] == '\0' && type->kind != FIELD_LIST) {
+        *type = (struct field_type){.kind = FIELD_TEXT,
+                                    .name = type->name,
+                                    .is_required = type->is_required,
+                                    .is_masked = true};
+        return;
+    }
+    if (type->branch != NULL) {
+        struct field_type *branch = hashed_types_copy(types, type->branch, 1);
+
+        type_hash(branch, path, types);
+        type->branch = branch;
+    }
+    if (type->count > 0) {
+        type->members = hashed_types_copy(types, type->members, type->count);
+    }
+    for (struct field_type *member = type->members; member < type->members + type->count;
+         member++) {
+        if (type->kind == FIELD_LIST) {
+            type_hash(member, path, types);
+        } else if (type->kind == FIELD_MAP && member->kind != FIELD_TEXT) {
+            *member = (struct field_type){0}; /* its other keys keep their values */
+        } else if (member->name != NULL && strncasecmp(member->name, path, size) == 0 &&
+                   member->name[size] == '\0') {
+            type_hash(member, rest, types);
+            member->is_masked = true;
+        }
+    }
+}
+
+static void part_retype(const struct field_map *map, struct change_part *part,
+                        struct hashed_types *types)
+{
+    struct field_type *type = part->type == NULL ? NULL : hashed_types_copy(types, part->type, 1);
+
+    for (size_t i = map->cut_count; type != NULL && i < map->paths.count; i++) {
+        type_hash(type, map->paths.items[i], types);
+    }
+    part->type = type;
+}
+
+void hashing_retype(const struct field_map *map, struct change *change, struct hashed_types *types)
+{
+    if (map->config->table.hash == NULL) {
+        return;
+    }
+    hashed_types_deinit(types);
+    if (map->hashes_key && key_plain_text(&change->key).size >= 0) {
+        change->key.type = NULL;
+        change->key.is_string = true;
+    }
+    part_retype(map, &change->key, types);
+    part_retype(map, &change->new_key, types);
+    part_retype(map, &change->row, types);
+    part_retype(map, &change->before, types);
+}
