@@ -37,7 +37,7 @@ static void stored_add_row(struct buffer *text, const struct config *config,
         strbuf_add(text, "output.table = %s\n%s = %s\n", config->output_table, row->name,
                    settings->route);
     } else if (row->is_secret) {
-        if (settings->hash != NULL) {
+        if (settings->hash != NULL && settings->hash_secret != NULL) { /* not in a stored mapping */
             strbuf_add(text, STORED_SECRET "%.16s\n", hmac_of(settings->hash_secret, "", 0).hex);
         }
     } else if (row->type == CONFIG_TYPE_TEXT) {
