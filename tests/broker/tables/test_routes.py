@@ -233,10 +233,10 @@ def message(name, **fields):
             "file": {"name": f"{name}.proto", "package": "shop", "syntax": "proto3", "messageType": [{"name": name, "field": described}]}}
 
 
-PLACED, SEEN = record("OrderPlaced", n="int", price="double", email="long"), record("PageSeen", n="long", photo="bytes")
+PLACED, SEEN = record("OrderPlaced", n="long", price="double", email="long"), record("PageSeen", n="long", photo="bytes")
 FORMATS = {"avro": [{"kind": "avro", "schema": PLACED}, {"kind": "avro", "schema": SEEN}],
            "union": [{"kind": "avro", "schema": [PLACED, SEEN]}] * 2,
-           "protobuf": [message("OrderPlaced", n="int32", price="double", email="int64"), message("PageSeen", n="int64", photo="bytes")]}
+           "protobuf": [message("OrderPlaced", n="int64", price="double", email="int64"), message("PageSeen", n="int64", photo="bytes")]}
 
 
 @pytest.mark.parametrize("rules", ["append", "default"])
@@ -249,7 +249,7 @@ def test_each_type_of_a_schema_gets_a_table_with_its_types(line, confluent, form
     assert line.tables() == {"shop_order_placed": [1], "shop_page_seen": [2]}
     type_of = "pg_typeof({0})::text AS {0}".format if line.database else "typeof({0}) AS {0}".format
     assert line.query(f"SELECT {type_of('n')}, {type_of('price')}, email FROM shop_order_placed") == [
-        ("integer", "double precision" if line.database else "real", hmac.new(b"s", b"77", hashlib.sha256).hexdigest())]
+        (*(("bigint", "double precision") if line.database else ("integer", "real")), hmac.new(b"s", b"77", hashlib.sha256).hexdigest())]
     assert line.query(f"SELECT {type_of('photo')} FROM shop_page_seen") == [("bytea" if line.database else "blob",)]
 
 
