@@ -34,7 +34,7 @@ setup() {
         # One block a line, its lines separated by \x01; files that are named lie here.
         while IFS= read -r block; do
             tr '\001' '\n' <<<"$block" | sed "s|/etc/oncesink/\(secrets/\)\?|$PWD/|g" >example.conf
-            grep -oE '[^/ {}]+\.(crt|key|password|sql)' example.conf | while read -r file; do
+            grep -oE '[^/ {}]+\.(crt|key|password|secret|sql)' example.conf | while read -r file; do
                 case $file in
                 *.crt) cp certificate "$file" ;;
                 *.key) cp key "$file" ;;

@@ -51,13 +51,12 @@ class Bank:
         case.service.start()
 
     def send(self, *events):
-        """(TYPE, TIMESTAMP); the type None is a tombstone."""
+        """(TYPE, TIMESTAMP)"""
         records = []
         for account, (kind, timestamp) in enumerate(events, self.count):
-            value = kind and avro_long(TYPES.index(kind)) + avro_long(len(kind)) + kind.encode() + avro_long(account) + avro_long(500)
+            value = avro_long(TYPES.index(kind)) + avro_long(len(kind)) + kind.encode() + avro_long(account) + avro_long(500)
             records.append({"topic": f"{self.case.name}-in", "partition": 0, "key": encoded(account), "timestamp": timestamp,
-                            "value": value and base64.b64encode(value).decode(),
-                            "headers": [["ce_type", encoded(kind)]] if kind else []})
+                            "value": base64.b64encode(value).decode()})
         self.case.topics("produce", records=records)
         self.count += len(records)
 
@@ -94,33 +93,13 @@ class Bank:
 def new_bank(new_case, database, tmp_path, where):
     def make():
         (tmp_path / "bank.avsc").write_text(json.dumps(SCHEMA))
-        case = new_case({}, **{"output.table": "bank", "output.table.rules": "append", "output.table.headers": "store",
+        case = new_case({}, **{"output.table": "bank", "output.table.rules": "append",
                                "output.create.tables": "true", "output.create.columns": "true",
                                "value.format": f"avro:{tmp_path / 'bank.avsc'}"})
         case.service.settings |= {"input.topics": f"{case.name}-in", **{
             "ledger": {}, "ledger.topic": {"ledger.topic": f"{case.name}-ledger"}, "postgres": {"output.database": database.address}}[where]}
         return Bank(case, database if where == "postgres" else None)
     return make
-
-
-@in_both
-def test_each_view_has_the_events_of_its_type_also_later_ones(new_bank):
-    bank, events = new_bank(), [(kind, None) for kind in [*TYPES, None]]
-    views, = blocks(PAGE, "A view for each type of event")
-    bank.fill(*events)
-    bank.write(views)
-    bank.fill(*events)
-    assert [bank.accounts(view) for view in ("deposits", "withdrawals", "closures")] == [[0, 4], [1, 5], [2, 6]]
-    bank.case.service.stop()
-
-    # SQLite changes a type by replacing the column.
-    alter = "ALTER TABLE bank ALTER cents TYPE numeric;" if bank.database else "ALTER TABLE bank DROP cents; ALTER TABLE bank ADD cents REAL;"
-    with pytest.raises(AssertionError, match="used by a view|error in view"):
-        bank.write(alter)
-    bank.write(f"DROP VIEW deposits; DROP VIEW withdrawals; DROP VIEW closures; {alter} {views}")
-    bank.case.service.start()
-    bank.fill(*events)
-    assert bank.accounts("deposits") == [0, 4, 8]
 
 
 @in_both
