@@ -67,16 +67,21 @@ static bool imply_setting(struct config *config, const char *name, const char *v
  * offsets the job would overwrite. */
 static bool imply_names(struct config *config, struct err *err)
 {
+    const struct strlist *topics = &config->input_topics;
+    const char *name = config->output_table;
     char *group;
     bool ok;
 
-    if (strchr(config->output_table, '{') != NULL) {
+    if (config->table.route != NULL && strchr(name, '{') != NULL && topics->count == 1) {
+        name = topics->items[0]; /* the tables have no name in common */
+    }
+    if (strpbrk(name, "{^") != NULL) {
         return err_set(err, ERR_SETTINGS, 0,
                        "--table %s can't name the job and its ledger: add --set job.name=NAME",
                        config->output_table);
     }
-    group = mem_print("oncesink-%s", config->output_table);
-    ok = imply_setting(config, "job.name", config->output_table, err) &&
+    group = mem_print("oncesink-%s", name);
+    ok = imply_setting(config, "job.name", name, err) &&
          imply_setting(config, "group.id", group, err);
     free(group);
     return ok;

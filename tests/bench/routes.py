@@ -59,11 +59,11 @@ pipeline.run(events, loader_file_format=None if is_sqlite else "csv")
 
 
 def install_dlt() -> str:
-    """Returns its Python."""
+    """Returns its Python. The latest dlt has no build for 3.15."""
     folder = cache_dir() / "dlt"
     python = str(folder / "bin" / "python")
     if not os.path.exists(python):
-        subprocess.run([sys.executable, "-m", "venv", folder], check=True)
+        subprocess.run(["python3.14", "-m", "venv", folder], check=True)
     subprocess.run([python, "-m", "pip", "install", "-qU", "--disable-pip-version-check", "dlt[postgres,sqlalchemy]"], check=True)
     return python
 

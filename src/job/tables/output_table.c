@@ -309,6 +309,7 @@ bool table_run_init(struct table_run *table_run, struct output_table *table, str
     table_run->inputs = mem_array(definition->input_count, sizeof(*table_run->inputs));
     for (size_t i = 0; i < definition->input_count; i++) {
         table_run->inputs[i] = targets_find_topic(targets, definition->inputs[i].topic);
+        ok = ok && field_map_check_route(table_run->inputs[i]->map, err);
     }
     for (size_t i = 0; ok && table->sqlite != NULL && i < targets->count; i++) {
         struct target *target = targets->items[i];

@@ -267,10 +267,9 @@ static const char *field_map_lost_field(const struct field_map *map)
     return lost;
 }
 
-/* A record that is rewritten must keep its route, since a run may be repeated. */
-static bool field_map_check_route(const struct field_map *map, struct err *err)
+bool field_map_check_route(const struct field_map *map, struct err *err)
 {
-    const char *route = map->config->table.route;
+    const char *route = map == NULL ? NULL : map->config->table.route;
 
     for (size_t i = 0; route != NULL && route[0] == '$' && i < map->paths.count; i++) {
         const char *path = map->paths.items[i];
@@ -291,9 +290,6 @@ bool field_map_check_table(const struct field_map *map, struct err *err)
     const struct table_def *def = map == NULL ? NULL : map->def;
     const char *lost = map == NULL ? NULL : field_map_lost_field(map);
 
-    if (map != NULL && !field_map_check_route(map, err)) {
-        return false;
-    }
     if (map != NULL && def == NULL && map->config->table.create_tables &&
         map->config->table.key == TABLE_KEY_VALUE && map->key_fields.count == 0) {
         return err_set(err, ERR_SETTINGS, 0,

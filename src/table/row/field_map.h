@@ -85,6 +85,10 @@ bool field_map_includes_nothing(const struct field_map *map);
 /* True: the table gets the fields of a record's key. */
 bool field_map_takes_key(const struct field_map *map);
 
+/* ERR_SETTINGS: a record would lose its route when it is rewritten, and a run may be repeated.
+ * Accepts NULL. */
+MUST_CHECK bool field_map_check_route(const struct field_map *map, struct err *err);
+
 /* ERR_SETTINGS: the table contradicts the lists, or output.table.key.fields. Accepts NULL. */
 MUST_CHECK bool field_map_check_table(const struct field_map *map, struct err *err);
 

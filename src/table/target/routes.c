@@ -288,8 +288,8 @@ enum route_verdict routes_find(struct targets *targets, struct topic_target *top
     }
     if (text.size < 0 || text.size > VALUE_BYTES_MAX ||
         memchr(text.at, '\0', (size_t)text.size) != NULL) {
-        row_refuse(why, "route", "the record has no text of at most 255 bytes in %s%s",
-                   settings->route,
+        row_refuse(why, "route", "the %s has no text of at most 255 bytes in %s%s",
+                   change->op == CHANGE_TOMBSTONE ? "tombstone" : "record", settings->route,
                    settings->route_others == ROUTE_OTHERS_BAD
                        ? ". To leave such records out, set: output.table.route.others = skip"
                        : "");

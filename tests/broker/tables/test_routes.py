@@ -210,7 +210,7 @@ def test_settings_that_cannot_work_are_refused_with_their_cause(line):
                          ([BY_TYPE], "needs output.table.route.values"), ([BY_TYPE, listing("a, a")], "comes twice"),
                          ([BY_TYPE, listing('"a", "b"')], "has quotes"), ([BY_TYPE, listing("a:b.c")], "Write VALUE:NAME"),
                          ([BY_TYPE, CREATE, "-Xoutput.create.tables=false"], "output.create.tables = true"),
-                         ([BY_TYPE, listing("a"), "-Xoutput.table.hash=type", "-Xoutput.table.hash.secret=s"], "take type off"),
+                         ([BY_TYPE, CREATE, "-Xoutput.table.hash=type", "-Xoutput.table.hash.secret=s"], "take type off"),
                          ([BY_TYPE, CREATE, "-Xoutput.table.hash=pin"], "needs a secret")]:
         line.send_json(*events("a"))
         assert cause in line.run(*words, code=78)
