@@ -90,6 +90,9 @@ static void check_ownership(struct check *check, const struct mark_found *found)
                               .metadata = &check->metadata,
                               .patience = &check->patience,
                               .has_marks = found->has_mark};
+    const bool needs_look =
+        runtime.identity->batch == 0 || (check->config->provenance != PROVENANCE_HEADERS &&
+                                         runtime.identity->batch == runtime.identity->settled);
     struct err err;
 
     if (check->config->group_share) {
@@ -99,8 +102,8 @@ static void check_ownership(struct check *check, const struct mark_found *found)
         (found->verdict != MARK_FINE && is_still_behind(check, &found->text))) {
         ownership_refuse(&runtime, found->verdict, &found->text, &err);
         check_fault(check, "%s", err.text);
-    } else if (runtime.identity->batch == 0 && !earlier_run_check(&run, &err) &&
-               run.is_other_ledger) {
+    } else if (needs_look && !earlier_run_check(&run, &err) &&
+               (run.is_other_ledger || run.unknown > 0)) {
         check_fault(check, "%s", err.text);
     }
 }

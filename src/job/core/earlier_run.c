@@ -16,6 +16,8 @@
 #include "job/core/output_scan.h"
 #include "job/core/ownership.h"
 #include "job/stage/stage.h"
+#include "kafka/group_members.h"
+#include "kafka/group_offsets.h"
 #include "kafka/record_headers.h"
 #include "ledger/ledger_scratch.h"
 
@@ -23,6 +25,8 @@
 #include <string.h>
 
 #define ALONE_NOTE "the ledger has always run alone"
+
+enum { GROUP_WAIT_MS = 1000 };
 
 struct look {
     struct earlier_run *run;
@@ -77,25 +81,37 @@ bool earlier_run_note_start(const struct runtime *runtime, bool is_member, struc
 
 /* ---- which partitions ---- */
 
-/* SQL that names topics may no longer use the default one. If it does, it names that one, too. */
-static bool sql_needs_default_topic(const struct earlier_run *run)
+enum sql_sends {
+    SENDS_NOTHING,
+    SENDS_TO_DEFAULT, /* or the SQL has an error */
+    SENDS_TO_NAMED,   /* if it uses the default topic, it names that one, too */
+};
+
+static enum sql_sends sql_sends(const struct earlier_run *run)
 {
     const struct config *config = run->runtime->config;
     const struct pipeline *pipeline = run->pipeline;
     struct pipeline *compiled = NULL;
     struct ledger *scratch = NULL;
     struct err ignored; /* the start reports it */
-    bool needs;
+    enum sql_sends sends = SENDS_TO_DEFAULT;
 
+    if (config->output_table != NULL || !config_kind(config)->stages_batches) {
+        return SENDS_NOTHING;
+    }
     if (pipeline == NULL &&
         ledger_scratch_open(config->ledger_path, config->job_name, false, &scratch, &ignored) &&
         pipeline_open(config, scratch, 0, &compiled, &ignored)) {
         pipeline = compiled;
     }
-    needs = pipeline == NULL || (pipeline_sends(pipeline) && !user_sql_names_topics(pipeline->sql));
+    if (pipeline != NULL && !pipeline_sends(pipeline)) {
+        sends = SENDS_NOTHING;
+    } else if (pipeline != NULL && user_sql_names_topics(pipeline->sql)) {
+        sends = SENDS_TO_NAMED;
+    }
     pipeline_close(compiled);
     ledger_close(scratch);
-    return needs;
+    return sends;
 }
 
 static void look_list_settings(struct look *look)
@@ -109,7 +125,7 @@ static void look_list_settings(struct look *look)
                                                               config->input_topics.items[i]));
         }
     } else if (config->output_table == NULL &&
-               (!look->is_new || sql_needs_default_topic(look->run)) &&
+               (!look->is_new || sql_sends(look->run) == SENDS_TO_DEFAULT) &&
                (by_default = pipeline_default_topic(config)) != NULL) {
         strlist_add_once(&look->topics, by_default);
     }
@@ -338,10 +354,10 @@ static bool look_count_unknown(struct look *look, struct err *err)
 
     for (size_t i = 0; i < look->count; i++) {
         const struct range_span *span = &look->spans[i];
-        const int64_t known = look->places[i] < 0 ? 0 : look->places[i] + 1;
+        const int64_t known = look->places[i] <= 0 ? 0 : look->places[i] + 1;
         const int64_t from = span->from > known ? span->from : known;
 
-        if (from < span->until && (look->is_new || look->places[i] >= 0)) {
+        if (from < span->until) {
             run->unknown += span->until - from;
             topic = span->topic;
         }
@@ -356,7 +372,7 @@ static bool look_count_unknown(struct look *look, struct err *err)
                        "Start with the newest ledger. If this is the one, confirm that: %s",
                        config->group_id, topic, advice_command("reconcile").text);
     }
-    run->is_other_ledger = true;
+    run->is_other_ledger = run->is_unproved = true;
     return err_set(err, ERR_DECISION, 0,
                    "the ledger is new, and '%s' has records. Without headers (output.provenance), "
                    "they may be this job's. If the job has run before, use its ledger. If it is "
@@ -364,9 +380,9 @@ static bool look_count_unknown(struct look *look, struct err *err)
                    topic, advice_command("restart-from-beginning").text);
 }
 
-/* Without headers, a mark or a person's decision must vouch for the ledger. A job that takes
- * another group's work over expects that one's records. Positions have their own check (R7, records
- * without our header). */
+/* Without headers, a mark or a person's decision must vouch for the ledger. A new ledger's marks
+ * vouch only for the outputs of the settings, which were checked before. Positions have their own
+ * check (R7, records without our header). */
 static bool look_is_needless(const struct look *look)
 {
     const struct config *config = look->run->runtime->config;
@@ -374,11 +390,11 @@ static bool look_is_needless(const struct look *look)
     if (config->provenance == PROVENANCE_HEADERS) {
         return false;
     }
-    if (look->is_named || look->run->has_marks) {
-        return true;
+    if (look->is_named || look->run->has_marks) { /* the ledger has a row of a refused topic */
+        return !look->is_new || look->is_anew || look->was_member ||
+               sql_sends(look->run) != SENDS_TO_NAMED;
     }
-    return look->is_new ? look->is_anew || config->start_group != NULL
-                        : config->provenance == PROVENANCE_POSITIONS;
+    return look->is_new ? look->is_anew : config->provenance == PROVENANCE_POSITIONS;
 }
 
 static bool look_through(struct look *look, struct err *err)
@@ -419,6 +435,58 @@ static bool look_through(struct look *look, struct err *err)
     return ok;
 }
 
+/* ---- a job without outputs ---- */
+
+/* Kafka deletes a topic's offsets with the topic, and an empty group some minutes later. */
+static bool group_has_lost_offsets(const struct runtime *runtime)
+{
+    const struct patience patience = {.timeout_ms = GROUP_WAIT_MS};
+    const char *group = runtime->config->group_id;
+    rd_kafka_t *admin = runtime->admin[SIDE_INPUTS];
+    rd_kafka_topic_partition_list_t *offsets = NULL;
+    enum group_use use = GROUP_USE_UNKNOWN;
+    struct err ignored;
+    bool has_lost;
+
+    if (!group_members_ask_use(admin, group, false, &patience, &use, &ignored) ||
+        use != GROUP_USE_EMPTY ||
+        !group_offsets_read_all(admin, group, &patience, &offsets, &ignored)) {
+        return false;
+    }
+    has_lost = offsets->cnt == 0;
+    rd_kafka_topic_partition_list_destroy(offsets);
+    return has_lost;
+}
+
+/* If a job fills only the ledger's tables, no output or database tells of a lost ledger. */
+static bool look_at_empty_group(const struct look *look, struct err *err)
+{
+    struct earlier_run *run = look->run;
+    const struct runtime *runtime = run->runtime;
+    const struct config *config = runtime->config;
+    struct ledger_inputs inputs = {0};
+    bool has_begun;
+
+    if (!look->is_new || look->is_anew || look->is_named || run->has_marks ||
+        !config_kind(config)->stages_batches || config->database != NULL) {
+        return true;
+    }
+    if (runtime->ledger != NULL && !ledger_inputs_load(runtime->ledger, &inputs, err)) {
+        return false;
+    }
+    has_begun = inputs.count > 0;
+    ledger_inputs_deinit(&inputs);
+    if (has_begun || sql_sends(run) != SENDS_NOTHING || !group_has_lost_offsets(runtime)) {
+        return true;
+    }
+    run->is_other_ledger = run->is_unproved = true;
+    return err_set(err, ERR_DECISION, 0,
+                   "the ledger is new, but group '%s' was in use, and has lost its offsets. So the "
+                   "job may have run before its input was recreated. Only its ledger has those "
+                   "records: use that one, or a backup. To begin without them: %s",
+                   config->group_id, advice_command("restart-from-beginning").text);
+}
+
 bool earlier_run_check(struct earlier_run *run, struct err *err)
 {
     struct ledger *ledger = run->runtime->ledger;
@@ -433,7 +501,7 @@ bool earlier_run_check(struct earlier_run *run, struct err *err)
         return false;
     }
     look_list_topics(&look);
-    ok = look_is_needless(&look) || look_through(&look, err);
+    ok = look_at_empty_group(&look, err) && (look_is_needless(&look) || look_through(&look, err));
     range_reader_free(look.reader);
     free(look.spans);
     free(look.places);

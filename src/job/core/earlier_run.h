@@ -19,13 +19,15 @@ struct earlier_run {
     bool skips_tail; /* output_scan.c reads the outputs' last offsets anyway */
 
     /* Results. */
-    bool is_other_ledger; /* the error is about records of another ledger */
+    bool is_other_ledger; /* the error is about another ledger, */
+    bool is_unproved;     /* … which this new ledger only can't rule out */
     int64_t unknown;      /* without headers: it is about so many offsets, at most */
 };
 
 /* Reads the outputs of the settings and those that the ledger knows, or else `named`. A topic that
  * is missing or forbidden stops nothing. ERR_DECISION with the way out: a record shows a newer
- * ledger or another one, or has no header that could tell. */
+ * ledger or another one, or has no header that could tell. Or a new ledger has no outputs, and its
+ * group has lost its offsets. */
 MUST_CHECK bool earlier_run_check(struct earlier_run *run, struct err *err);
 
 /* At each start of a SQL job; `is_member`: it is or was shared. Notes whether the ledger has run

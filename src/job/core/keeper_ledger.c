@@ -238,6 +238,7 @@ static bool check_named_topics(const struct output_scan *scan, bool is_read, str
     struct earlier_run run = {.runtime = recovery->runtime,
                               .metadata = &topics->metadata,
                               .patience = &patience,
+                              .pipeline = recovery->pipeline,
                               .named = &named,
                               .skips_tail = is_read};
     bool ok;

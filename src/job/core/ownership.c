@@ -18,14 +18,11 @@
 #include "job/database/database.h"
 #include "job/sharing/members.h"
 #include "job/stage/stage.h"
-#include "kafka/group_members.h"
 #include "kafka/start_group.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-
-enum { GROUP_WAIT_MS = 1000 };
 
 bool ownership_add_mark(const struct runtime *runtime, const struct group_offset *item,
                         struct mark_found *found, struct err *err)
@@ -276,50 +273,6 @@ static bool was_member(const struct recovery *recovery, const struct group_offse
     return told.was_member && !told.strangers && recovery->active->phase == PHASE_IDLE;
 }
 
-/* Kafka deletes a topic's offsets with the topic, and an empty group some minutes later. */
-static bool group_has_lost_offsets(const struct runtime *runtime)
-{
-    const struct patience patience = {.timeout_ms = GROUP_WAIT_MS};
-    const char *group = runtime->config->group_id;
-    rd_kafka_t *admin = runtime->admin[SIDE_INPUTS];
-    rd_kafka_topic_partition_list_t *offsets = NULL;
-    enum group_use use = GROUP_USE_UNKNOWN;
-    struct err ignored;
-    bool has_lost;
-
-    if (!group_members_ask_use(admin, group, false, &patience, &use, &ignored) ||
-        use != GROUP_USE_EMPTY ||
-        !group_offsets_read_all(admin, group, &patience, &offsets, &ignored)) {
-        return false;
-    }
-    has_lost = offsets->cnt == 0;
-    rd_kafka_topic_partition_list_destroy(offsets);
-    return has_lost;
-}
-
-/* O4, the missing mark. If a job fills only the ledger's tables, no output or database tells of a
- * lost ledger. */
-static bool check_empty_group(const struct recovery *recovery, struct err *err)
-{
-    const struct runtime *runtime = recovery->runtime;
-    bool is_anew = false;
-
-    if (!recovery->lacks_marks || recovery->topics->inputs.count > 0 ||
-        recovery->pipeline == NULL || recovery->database != NULL ||
-        pipeline_sends(recovery->pipeline)) {
-        return true;
-    }
-    if (!ledger_has_begun_anew(runtime->ledger, &is_anew, err)) {
-        return false;
-    }
-    return is_anew || !group_has_lost_offsets(runtime) ||
-           err_set(err, ERR_DECISION, 0,
-                   "the ledger is new, but group '%s' was in use, and has lost its offsets. So the "
-                   "job may have run before its input was recreated. Only its ledger has those "
-                   "records: use that one, or a backup. To begin with empty tables: %s",
-                   runtime->config->group_id, advice_command("restart-from-beginning").text);
-}
-
 bool ownership_tell_new(struct recovery *recovery, struct err *err)
 {
     const bool is_new = recovery->lacks_marks && recovery->runtime->identity->batch == 0;
@@ -356,6 +309,5 @@ bool ownership_check(struct recovery *recovery, struct err *err)
     ok = ok && (!recovery->was_member || members_follow_group(recovery, items, count, err)) &&
          mark_judge(recovery, items, count, err);
     free(items);
-    return ok && check_empty_group(recovery, err) && database_check_group(recovery->runtime, err) &&
-           check_earlier_run(recovery, err);
+    return ok && database_check_group(recovery->runtime, err) && check_earlier_run(recovery, err);
 }

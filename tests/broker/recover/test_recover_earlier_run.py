@@ -2,7 +2,7 @@
 
 import pytest
 
-from accidents import Day, Operator, encoded
+from accidents import KEEP, PASS_ON, Day, Operator, encoded
 
 OTHER = "with another ledger"
 
@@ -11,8 +11,8 @@ OTHER = "with another ledger"
 def new_day(topics, tmp_path, name):
     days = []
 
-    def make(kind):
-        days.append(Day(topics, None, tmp_path, name, kind, partitions=1))
+    def make(kind, **settings):
+        days.append(Day(topics, None, tmp_path, name, kind, partitions=1, settings=settings))
         return days[-1]
     yield make
     for day in days:
@@ -121,3 +121,85 @@ def test_a_former_member_without_a_batch_is_not_stopped_by_the_other_members_rec
         del day.service.settings[setting]
     deliver(day, 10)
     day.assert_each_once()
+
+
+# ── nothing vouches for the ledger ──
+
+
+def assert_all_ask_for_a_restart(day, *commands):
+    for answer in [check(day), *(day.tool(command, "--yes") for command in commands)]:
+        assert answer.code == 77 and "restart-from-beginning" in answer.text + answer.complaint, day.told()
+
+
+def test_without_headers_a_new_ledger_stops_at_the_records_of_a_topic_that_its_sql_names(new_day):
+    day = new_day("no-headers", sql=PASS_ON)
+    name_the_output(day)
+    deliver(day, 10)
+    expire(day)
+    for _ in range(2):      # the first start has written marks
+        assert day.run() == 77 and "Without headers" in day.warnings, day.told()
+    assert_all_ask_for_a_restart(day, "mend", "reconcile", "rebuild")
+    assert copies(day) == list(range(10))
+    assert Operator(day).recover().done == ["restart-from-beginning"]
+    assert day.assert_as_announced() == ([], list(range(10))), day.told()
+
+
+def test_without_headers_records_that_come_after_the_first_start_stop_no_job(new_day):
+    day = new_day("no-headers", sql=PASS_ON)
+    day.must_run()
+    write_as_a_stranger(day)
+    deliver(day, 10)
+    assert copies(day) == list(range(10))
+
+
+def test_without_headers_a_backup_from_before_the_first_output_waits_for_reconcile(new_day):
+    day = new_day("no-headers", sql="INSERT INTO output (value) SELECT value FROM batch WHERE offset >= 10;")
+    deliver(day, 10)
+    day.back_up()
+    deliver(day, 10)
+    day.restore_ledger()
+    day.delete_group()
+    checked = check(day)
+    assert day.run() == 77 and copies(day) == list(range(10, 20)), day.told()
+    assert checked.code == 77 and "reconcile" in checked.text, day.told()
+    assert Operator(day).recover().done == ["reconcile"]
+    assert copies(day) == 2 * list(range(10, 20)) and day.duplicated.allows(range(10, 20)), day.told()
+
+
+def test_without_headers_a_new_ledger_stops_and_then_begins_at_the_group_of_input_start(new_day, name):
+    day = new_day("no-headers", **{"input.start": f"group:before-{name}"})
+    day.send(10)
+    day.topics("alter_group", group=f"before-{name}", offsets={day.input: {0: 4}})
+    day.must_run()
+    expire(day)
+    assert day.run() == 77 and copies(day) == list(range(4, 10)), day.told()
+    assert Operator(day).recover().done == ["restart-from-beginning"]
+    assert copies(day) == 2 * list(range(4, 10)), day.told()
+
+
+def test_confirming_a_new_job_keeps_the_rows_that_a_person_has_put_into_its_tables(new_day):
+    day = new_day("no-headers", sql=KEEP + PASS_ON)
+    assert day.call(f"oncesinkd --init {day.service.file}").code == 0, day.told()
+    day.run_sql("INSERT INTO t VALUES (1000)")
+    write_as_a_stranger(day)
+    day.send(2)
+    assert day.run() == 77, day.told()
+    assert_all_ask_for_a_restart(day, "mend", "reconcile")
+    assert Operator(day).recover().done == ["restart-from-beginning"]
+    assert sorted(day.in_ledger()) == [0, 1, 1000], day.told()
+
+
+@pytest.mark.parametrize(("kind", "settings", "accident"), [
+    ("no-headers", {}, "delete_group"),
+    ("mirror", {"output.provenance": "positions"}, "delete_group"),
+    ("sqlite", {}, "recreate_input"),
+], ids=["none", "positions", "sqlite"])
+def test_each_command_asks_for_a_restart_where_the_start_of_a_new_ledger_does(new_day, kind, settings, accident):
+    day = new_day(kind, **settings)
+    deliver(day, 10)
+    day.lose_ledger()
+    getattr(day, accident)()
+    assert_all_ask_for_a_restart(day, "mend", "rebuild")
+    assert day.run() == 77, day.told()
+    assert_all_ask_for_a_restart(day, "mend", "rebuild", "reconcile")
+    assert Operator(day).recover().done == ["restart-from-beginning"]

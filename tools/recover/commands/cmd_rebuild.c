@@ -17,8 +17,10 @@
  * What can't come back: past batches, totals, events, and the ledger's copies of records that were
  * set aside. The error topics still have those records. */
 #include "recover/commands/reconstruct.h"
+#include "recover/survey/outdated.h"
 
 #include "base/advice.h"
+#include "job/core/earlier_run.h"
 #include "job/core/transaction.h"
 #include "protocol/verdicts.h"
 
@@ -163,6 +165,9 @@ static bool conclude_by_marks(struct reconstruct *it, struct err *err)
 static bool conclude_lost(struct reconstruct *it, struct err *err)
 {
     const struct config *config = it->survey->config;
+    const struct runtime runtime = runtime_borrow(config, NULL, it->survey->admin);
+    struct earlier_run run = {
+        .runtime = &runtime, .metadata = &it->survey->metadata, .patience = &it->survey->patience};
 
     if (it->survey->database.fills_only_database) {
         return reconstruct_follow_database(it, err);
@@ -172,6 +177,11 @@ static bool conclude_lost(struct reconstruct *it, struct err *err)
                        "%s, others by ledger %.12s, and no mark tells which one was the last: it "
                        "can't be proved",
                        it->scan.stranger, it->scan.uuid);
+    }
+    if (reconstruct_last_batch(it) == 0 && config->provenance != PROVENANCE_HEADERS &&
+        (!outdated_check(it->survey, OUTDATED_BY_OUTPUTS, err) ||
+         (it->mark.batch < 0 && !earlier_run_check(&run, err)))) {
+        return false;
     }
     if (it->scan.evidence.batch <= 0 && it->mark.batch <= 0 &&
         (!it->survey->stages_batches || config->provenance == PROVENANCE_HEADERS)) {

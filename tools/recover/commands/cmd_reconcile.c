@@ -161,14 +161,18 @@ static bool count_unknown_records(struct reconstruct *it, struct err *err)
     for (size_t i = 0; i < survey->partitions[SIDE_INPUTS].count; i++) {
         run.has_marks |= it->inputs[i].mark_batch >= 0;
     }
-    if (survey->config->provenance == PROVENANCE_HEADERS || earlier_run_check(&run, err)) {
+    if ((survey->config->provenance == PROVENANCE_HEADERS && runtime.identity->batch > 0) ||
+        earlier_run_check(&run, err)) {
         return true;
+    }
+    if (run.is_other_ledger || run.unknown == 0) {
+        return false; /* a new ledger needs restart-from-beginning */
     }
     it->must_decide = true;
     answer_count_add(&survey->answer.duplicated, run.unknown);
     reconstruct_warn(it, "warning: the outputs have records that this ledger doesn't know. If a "
                          "newer ledger has sent them, they are sent again.\n");
-    return run.unknown > 0;
+    return true;
 }
 
 /* Transactional mode: the ledger's positions are right. Only the outputs tell how far its batch in
@@ -230,6 +234,9 @@ static bool conclude_level(struct reconstruct *it, bool copy, struct err *err)
         !marks_fit(it, settled_batch(it)) &&
         !(survey->in_doubt && marks_fit(it, survey->batch.number))) {
         return conclude_moved(it, err) && count_unknown_records(it, err);
+    }
+    if (ledger_identity(survey->ledger)->batch == 0 && !count_unknown_records(it, err)) {
+        return false;
     }
     it->verdict = copy ? "copy" : "right";
     it->is_right = !copy;

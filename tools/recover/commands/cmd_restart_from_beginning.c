@@ -13,7 +13,6 @@
 #include "recover/survey/old_rows.h"
 #include "recover/survey/outdated.h"
 
-#include "job/core/topics_inputs.h"
 #include "job/stage/pipeline.h"
 #include "ledger/ledger_database.h"
 #include "ledger/ledger_edit.h"
@@ -39,8 +38,9 @@ static const struct command_line_usage USAGE = {
 
 struct restarting {
     struct survey *survey;
-    bool is_lost;    /* there is no ledger: the survey has one in memory, until a new one is made */
-    int64_t planned; /* offsets of the batch in doubt */
+    bool is_lost; /* there is no ledger: the survey has one in memory, until a new one is made */
+    bool keeps_group; /* it confirms a new job without headers, so group:NAME counts */
+    int64_t planned;  /* offsets of the batch in doubt */
     struct filled_tables tables;
     char other[UUID_SIZE]; /* the ledger whose mark the group carries, if it isn't this one; "" */
 };
@@ -85,6 +85,12 @@ static bool find_tables(struct restarting *it, struct err *err)
          pipeline_compile(config, &source, scratch, 0, &pipeline, err) &&
          (pipeline->sql == NULL ||
           filled_tables_find(it->survey->ledger, scratch, pipeline->sql, &it->tables, err));
+    for (size_t i = it->tables.count; ledger_identity(it->survey->ledger)->batch == 0 && i-- > 0;) {
+        if (!it->tables.items[i].has_changed) { /* without a batch, no row is the job's */
+            free(it->tables.items[i].name);
+            it->tables.items[i] = it->tables.items[--it->tables.count];
+        }
+    }
     pipeline_close(pipeline);
     free(text);
     ledger_close(scratch);
@@ -102,8 +108,9 @@ static bool find_beginnings(struct restarting *it, struct err *err)
     struct survey *survey = it->survey;
     const struct config *config = survey->config;
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-    enum offset_kind first = topics_inputs_first(config);
 
+    it->keeps_group =
+        ledger_identity(survey->ledger)->batch == 0 && config->provenance != PROVENANCE_HEADERS;
     for (size_t i = 0; i < config->input_topics.count; i++) {
         const char *topic = config->input_topics.items[i];
 
@@ -113,14 +120,14 @@ static bool find_beginnings(struct restarting *it, struct err *err)
         }
     }
     survey_keep(survey, SIDE_INPUTS, is_of_read_topic, NULL);
-    if (!survey_ask_log(survey, SIDE_INPUTS, first, err) ||
+    if (!survey_ask_first(survey, it->keeps_group, err) ||
         !survey_ask_marks(survey, OFFSETS_AS_THEY_ARE, err)) {
         return false;
     }
     for (size_t i = 0; i < inputs->count; i++) {
         struct survey_partition *partition = &inputs->items[i];
 
-        partition->to = partition->log[first];
+        partition->to = partition->began;
         partition->begins_anew = true;
         if (partition->mark.offset >= 0 && partition->mark.ours &&
             strcmp(partition->mark.text.uuid, ledger_identity(survey->ledger)->uuid) != 0) {
@@ -184,7 +191,7 @@ static void tell_inputs_and_tables(const struct restarting *it)
                    "The job once began at earlier offsets. Those records aren't read again, so an "
                    "emptied table doesn't get their rows back.");
     }
-    if (it->survey->config->start_group != NULL) {
+    if (it->survey->config->start_group != NULL && !it->keeps_group) {
         answer_add(&it->survey->answer,
                    "The job begins at the oldest records, not at the offsets of group '%s'. So it "
                    "also reads what that group has read.%s",

@@ -195,6 +195,7 @@ static bool inquiry_ask_outputs(struct inquiry *inquiry, struct err *err)
     if (run.is_other_ledger) {
         inquiry->found->is_of_other_ledger = inquiry->found->is_uncounted = true;
         inquiry_add_sign(inquiry, OUTDATED_BY_OUTPUTS, "the outputs have records");
+        inquiry->found->why = run.is_unproved ? why : inquiry->found->why;
         return true;
     }
     inquiry->scan =
