@@ -81,6 +81,31 @@ enum takeover takeover_next(const char *uuid, const char *incarnation,
     return TAKEOVER_MOVED_ONE;
 }
 
+/* The group has no offset at all, and no copy of the partition was found. True: the job may have
+ * run before, and a new beginning could duplicate or lose records (G11, the outputs that can't
+ * tell). */
+static bool may_have_run(const struct takeover_unmarked *found)
+{
+    const bool has_run = found->by_us || found->by_others;
+    const bool has_records = found->start < found->end;
+
+    if (found->is_sql || !found->has_headers) { /* no record names its input offset */
+        if (found->end > 0) {
+            return found->is_used || found->has_other_topics;
+        }
+        /* Nothing can be duplicated, but the input may have been created again. */
+        return found->is_new_ledger && (found->has_headers ? has_run : found->is_used);
+    }
+    if (!has_run) { /* other programs' records are no sign of this job */
+        return has_records && found->is_emptied;
+    }
+    if (found->is_cut || (has_records && found->is_trimmed)) {
+        return true;
+    }
+    /* Nothing of it was copied. Its records may have come before the job's first start or after. */
+    return found->is_latest && found->is_new_ledger && found->first > found->start;
+}
+
 bool takeover_begin(const struct takeover_unmarked *found, int64_t *offset_out)
 {
     bool is_read = found->next != found->first;
@@ -94,10 +119,12 @@ bool takeover_begin(const struct takeover_unmarked *found, int64_t *offset_out)
     if (is_read) { /* another process may have read on */
         return found->by_us && !found->by_others;
     }
-    if (!found->forgotten) {
-        return true;
+    /* With `latest`, a topic's first offsets are committed together. So this partition was added
+     * later, and a new ledger's first offset would skip its records. */
+    if (found->has_siblings && found->is_latest && found->is_new_ledger) {
+        *offset_out = found->start;
     }
-    return !found->is_untold && !(found->is_cut && (found->by_us || found->by_others));
+    return !found->forgotten || !may_have_run(found);
 }
 
 enum takeover_range takeover_judge_range(const char *uuid, int64_t batch, const struct range *range,

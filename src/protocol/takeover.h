@@ -54,15 +54,25 @@ enum takeover takeover_next(const char *uuid, const char *incarnation,
 
 /* The group has no offset for the partition. Either nobody has read it yet, or Kafka has forgotten
  * the offset: it does so when a group has had no member for offsets.retention.minutes, or when a
- * person deletes it. */
+ * person deletes the group or the topic. */
 struct takeover_unmarked {
     int64_t first, next; /* the ledger's: it has read the partition if they differ */
     int64_t copied;      /* behind the partition's last record in the outputs; −1 = none found */
     bool by_us;          /* the outputs hold records of this ledger, */
     bool by_others;      /* … and of the job's other ledgers */
-    bool is_cut;         /* they have older records that weren't looked at */
     bool forgotten;      /* the group has no offset for any partition */
-    bool is_untold;      /* the outputs may have records of a SQL job, which name no input offset */
+
+    int64_t start, end;    /* of the partition's log; needed if `forgotten` or `is_latest` */
+    bool has_siblings;     /* the group has offsets for other partitions of its topic */
+    bool is_new_ledger;    /* it has had no batch, so it knows no earlier topic or first offset */
+    bool is_latest;        /* `first` is where the log ended when the ledger was made */
+    bool has_headers;      /* output.provenance */
+    bool is_sql;           /* its records name no input offset */
+    bool has_other_topics; /* the SQL names outputs, which weren't looked at */
+    bool is_used;          /* some output partition has ever had a record, */
+    bool is_cut;           /* … has older records that weren't looked at, */
+    bool is_trimmed;       /* … has lost its oldest records, */
+    bool is_emptied;       /* … or all of them */
 };
 
 /* Where to begin. False: it can't be told. */

@@ -51,6 +51,7 @@ KINDS = {
     "postgres": {**TABLE, "database": PLAIN},
     "postgres-by-offset": {**TABLE, "database": BY_OFFSET},
     "shared-mirror": MEMBER,
+    "shared-no-headers": {**MEMBER, "output.provenance": "none"},
     "shared-sql": {**MEMBER, "sql": PASS_ON},
     "shared-postgres": {**MEMBER, **TABLE, "database": PLAIN},
     "topic-sql": {**IN_TOPIC, **TRANSACTIONAL, "sql": KEEP + PASS_ON},

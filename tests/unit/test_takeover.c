@@ -53,6 +53,10 @@ static void the_mark_tells_whose_transaction_may_be_open(void **state)
 /* 1000 was where the ledger began, and 1500 is how far it has read. */
 static void without_an_offset_the_outputs_tell_where_to_begin(void **state)
 {
+#define POD  .copied = -1, .forgotten = true, .is_new_ledger = true
+#define COPY POD, .has_headers = true
+#define LATEST                                                                                     \
+    .copied = -1, .start = 2, .first = 9, .next = 9, .is_latest = true, .is_new_ledger = true
     enum { CANT_BE_TOLD = -1 };
     static const struct {
         struct takeover_unmarked found;
@@ -73,17 +77,31 @@ static void without_an_offset_the_outputs_tell_where_to_begin(void **state)
         {{.first = 1000, .next = 1500, .copied = -1, .by_us = true, .by_others = true},
          CANT_BE_TOLD},
         {{.first = 1000, .next = 1500, .copied = -1, .forgotten = true}, CANT_BE_TOLD},
-        {{.first = 0,
-          .next = 0,
-          .copied = -1,
-          .by_others = true,
-          .is_cut = true,
-          .forgotten = true},
-         CANT_BE_TOLD},
-        {{.first = 0, .next = 0, .copied = -1, .by_others = true, .forgotten = true}, 0},
-        /* A SQL job whose outputs have had records: only an added partition may begin. */
-        {{.copied = -1, .forgotten = true, .is_untold = true}, CANT_BE_TOLD},
-        {{.copied = -1, .is_untold = true}, 0},
+        /* The group has forgotten all, and the outputs have the job's copies of other partitions. */
+        {{COPY, .by_others = true}, 0},
+        {{COPY, .by_others = true, .is_cut = true}, CANT_BE_TOLD},
+        {{COPY, .by_others = true, .is_trimmed = true, .end = 5}, CANT_BE_TOLD},
+        {{COPY, .by_others = true, .is_trimmed = true}, 0},
+        {{COPY, .by_others = true, .is_latest = true, .first = 5, .next = 5}, CANT_BE_TOLD},
+        {{COPY, .by_others = true, .is_latest = true}, 0},
+        /* They have none. Other programs' records don't stop a new job. */
+        {{COPY, .end = 5, .is_used = true, .is_cut = true, .is_trimmed = true}, 0},
+        {{COPY, .end = 5, .is_used = true, .is_emptied = true}, CANT_BE_TOLD},
+        {{COPY, .is_used = true, .is_emptied = true}, 0},
+        /* Without headers. */
+        {{POD, .end = 5}, 0},
+        {{POD, .end = 5, .is_used = true}, CANT_BE_TOLD},
+        {{POD, .is_used = true}, CANT_BE_TOLD},
+        {{.copied = -1, .forgotten = true, .is_used = true}, 0},
+        {{.copied = -1, .end = 5, .is_used = true}, 0},
+        /* SQL. */
+        {{COPY, .is_sql = true, .end = 5, .is_used = true}, CANT_BE_TOLD},
+        {{COPY, .is_sql = true, .end = 5, .has_other_topics = true}, CANT_BE_TOLD},
+        {{COPY, .is_sql = true, .is_used = true, .has_other_topics = true}, 0},
+        {{COPY, .is_sql = true, .is_used = true, .by_others = true}, CANT_BE_TOLD},
+        /* With `latest`, an added topic skips its records, and an added partition doesn't. */
+        {{LATEST}, 9},
+        {{LATEST, .has_siblings = true}, 2},
     };
 
     (void)state;

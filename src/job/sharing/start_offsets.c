@@ -2,8 +2,11 @@
  *
  *     a copy       its records name their input offsets: it goes on after the last one,
  *                  if the input has that record (I4, this topic's offset)
- *     a SQL job    its records don't. It begins only if nothing can have been sent yet
- *                  (G11, the outputs that can't tell)
+ *     otherwise    with SQL, without headers, or if no copy is found, it begins only if nothing
+ *                  shows an earlier run (G11, the outputs that can't tell)
+ *
+ * If the group has no offset at all, a member judges all partitions, also those of other members.
+ * After its claim, they would look as if they had been added to a running job.
  *
  * The outputs are asked before the group. A member claims a partition before it sends anything, so
  * what another member's first batch writes meanwhile isn't mistaken for the output of an earlier
@@ -23,17 +26,75 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 struct unmarked {
     struct recovery *recovery;
     struct group_offset *items;
-    const size_t *inputs;
+    size_t *inputs; /* for each item: its index into the topics' inputs */
     size_t count;
+    size_t own_count; /* the items after these are only judged */
 
-    struct copied_tails copied; /* of a copy */
-    bool is_untold;             /* of a SQL job: as in struct takeover_unmarked */
-    bool forgotten;             /* the group has no offset for any partition */
+    struct copied_tails copied;
+    bool forgotten;                      /* the group has no offset for any partition */
+    struct listed_offset *starts, *ends; /* of each item's log, if takeover_begin needs them */
+    struct strlist begun;                /* the topics for which the group has some offset */
 };
+
+/* Room for all inputs. */
+static struct unmarked unmarked_new(struct recovery *recovery)
+{
+    const size_t room = recovery->topics->inputs.count;
+
+    return (struct unmarked){.recovery = recovery,
+                             .items = mem_array(room, sizeof(struct group_offset)),
+                             .inputs = mem_array(room, sizeof(size_t)),
+                             .starts = mem_array(room, sizeof(struct listed_offset)),
+                             .ends = mem_array(room, sizeof(struct listed_offset))};
+}
+
+static void unmarked_deinit(struct unmarked *unmarked)
+{
+    copied_tails_deinit(&unmarked->copied);
+    free(unmarked->items);
+    free(unmarked->inputs);
+    strlist_deinit(&unmarked->begun);
+    free(unmarked->starts);
+    free(unmarked->ends);
+}
+
+static void unmarked_add(struct unmarked *unmarked, size_t index)
+{
+    const struct ledger_input *input = &unmarked->recovery->topics->inputs.items[index];
+    const size_t at = unmarked->count++;
+
+    unmarked->inputs[at] = index;
+    unmarked->items[at] =
+        (struct group_offset){.topic = input->topic, .partition = input->partition, .offset = -1};
+    unmarked->starts[at] = unmarked->ends[at] =
+        (struct listed_offset){.topic = input->topic, .partition = input->partition};
+}
+
+/* Adds the other partitions of the topics that have no offset. */
+static void unmarked_add_rest(struct unmarked *unmarked)
+{
+    const struct topics *topics = unmarked->recovery->topics;
+    bool *is_listed = mem_array(topics->inputs.count, sizeof(*is_listed));
+
+    for (size_t i = 0; i < unmarked->count; i++) {
+        is_listed[unmarked->inputs[i]] = true;
+    }
+    for (size_t i = 0; i < topics->inputs.count; i++) {
+        const struct ledger_input *input = &topics->inputs.items[i];
+
+        if (!is_listed[i] && !strlist_has(&unmarked->begun, input->topic) &&
+            definition_find_input(&topics->definition, input->topic) >= 0 &&
+            topics_has_input(topics, input) && !topics_inputs_is_other(topics, input)) {
+            unmarked_add(unmarked, i);
+        }
+    }
+    free(is_listed);
+}
 
 /* ---- what is known ---- */
 
@@ -41,94 +102,79 @@ static bool unmarked_ask_group(struct unmarked *unmarked, struct err *err)
 {
     const struct recovery *recovery = unmarked->recovery;
     struct group_offset *items = shared_group_offsets(recovery, err);
+    const char *last = "";
 
-    unmarked->forgotten = true;
     for (size_t i = 0; items != NULL && i < recovery->topics->inputs.count; i++) {
-        unmarked->forgotten &= items[i].offset < 0;
+        if (items[i].offset >= 0 && strcmp(items[i].topic, last) != 0) {
+            last = items[i].topic;
+            strlist_add_once(&unmarked->begun, mem_text(last));
+        }
     }
+    unmarked->forgotten = unmarked->begun.count == 0;
     free(items);
     return items != NULL;
 }
 
-/* *is_used_out: one of the topics has ever had a record. Retention doesn't set an end offset
- * back. */
-static bool topics_ask_use(struct runtime *runtime, enum side side, const struct strlist *names,
-                           bool *is_used_out, struct err *err)
+static bool unmarked_ask_outputs(struct unmarked *unmarked, struct err *err)
 {
-    struct patience patience = loop_patience(&runtime->loop, -1);
-    struct topic_metadata *metadata =
-        topic_metadata_new(runtime->admin[side], (const char *const *)names->items, names->count);
-    struct listed_offset *ends = NULL;
-    size_t count = 0;
-    bool ok = names->count == 0 || topic_metadata_refresh(metadata, &patience, err);
-
-    for (size_t i = 0; ok && i < names->count; i++) {
-        const struct topic_info *info = topic_metadata_find(metadata, names->items[i]);
-
-        for (int32_t p = 0; p < info->partitions; p++) {
-            ends = mem_grow(ends, count + 1, sizeof(*ends));
-            ends[count++] = (struct listed_offset){.topic = info->topic, .partition = p};
-        }
-    }
-    ok =
-        ok && (count == 0 || runtime_list_offsets(runtime, side, OFFSET_LOG_END, ends, count, err));
-    *is_used_out = false;
-    for (size_t i = 0; ok && i < count; i++) {
-        *is_used_out |= ends[i].offset > 0;
-    }
-    free(ends);
-    topic_metadata_free(metadata);
-    return ok;
-}
-
-static bool unmarked_ask_sql(struct unmarked *unmarked, struct err *err)
-{
-    const struct recovery *recovery = unmarked->recovery;
-    struct runtime *runtime = recovery->runtime;
-    const struct config *config = runtime->config;
-    const struct user_sql *sql = recovery->pipeline->sql; /* the job has no database */
-    char *topic = user_sql_sends(sql) ? pipeline_default_topic(config) : NULL;
-    struct strlist outputs = {0};
+    struct recovery *recovery = unmarked->recovery;
     bool has_input = false;
-    bool has_output = false;
-    bool ok;
 
-    if (topic != NULL) {
-        strlist_add(&outputs, topic);
+    if (recovery->pipeline == NULL) {
+        return copied_tails_find(recovery, unmarked->inputs, unmarked->count, unmarked->forgotten,
+                                 &unmarked->copied, err);
     }
-    for (size_t i = 0; i < config->input_topics.count; i++) {
-        strlist_add_once(&outputs,
-                         config_topic_name(config->error_topic, config->input_topics.items[i]));
-    }
-    ok = topics_ask_use(runtime, SIDE_INPUTS, &config->input_topics, &has_input, err) &&
-         topics_ask_use(runtime, SIDE_OUTPUTS, &outputs, &has_output, err);
-    unmarked->is_untold = has_input && (has_output || user_sql_names_topics(sql));
-    strlist_deinit(&outputs);
-    return ok;
-}
-
-static bool unmarked_ask_copies(struct unmarked *unmarked, struct err *err)
-{
-    size_t *inputs = mem_array(unmarked->count, sizeof(*inputs));
-    size_t count = 0;
-    bool ok;
-
     for (size_t i = 0; i < unmarked->count; i++) {
-        if (unmarked->items[i].offset < 0) {
-            inputs[count++] = unmarked->inputs[i];
-        }
+        has_input |= unmarked->ends[i].offset > 0;
     }
-    ok = copied_tails_find(unmarked->recovery, inputs, count, &unmarked->copied, err);
-    free(inputs);
-    return ok;
+    /* With an input record, any record in the outputs decides. */
+    return !unmarked->forgotten ||
+           copied_tails_find_sql(recovery, !has_input, &unmarked->copied, err);
 }
 
+/* After unmarked_ask_group. */
 static bool unmarked_ask(struct unmarked *unmarked, struct err *err)
 {
-    bool ok = unmarked->recovery->pipeline != NULL ? unmarked_ask_sql(unmarked, err)
-                                                   : unmarked_ask_copies(unmarked, err);
+    struct runtime *runtime = unmarked->recovery->runtime;
 
-    return ok && unmarked_ask_group(unmarked, err);
+    if (!unmarked->forgotten && runtime->config->start != CONFIG_START_LATEST) {
+        return unmarked_ask_outputs(unmarked, err);
+    }
+    return runtime_list_offsets(runtime, SIDE_INPUTS, OFFSET_LOG_START, unmarked->starts,
+                                unmarked->count, err) &&
+           runtime_list_offsets(runtime, SIDE_INPUTS, OFFSET_LOG_END, unmarked->ends,
+                                unmarked->count, err) &&
+           unmarked_ask_outputs(unmarked, err) && unmarked_ask_group(unmarked, err);
+}
+
+static struct takeover_unmarked unmarked_describe(const struct unmarked *unmarked, size_t item)
+{
+    const struct recovery *recovery = unmarked->recovery;
+    const struct config *config = recovery->runtime->config;
+    const struct copied_tails *copied = &unmarked->copied;
+    const size_t index = unmarked->inputs[item];
+    const struct ledger_input *input = &recovery->topics->inputs.items[index];
+    const bool is_sql = recovery->pipeline != NULL;
+
+    return (struct takeover_unmarked){
+        .first = input->first_offset,
+        .next = input->next_offset,
+        .copied = copied->last.count == 0 ? -1 : copied->last.inputs[index].next,
+        .by_us = copied->by_us && !is_sql,
+        .by_others = copied->by_others,
+        .forgotten = unmarked->forgotten,
+        .start = unmarked->starts[item].offset,
+        .end = unmarked->ends[item].offset,
+        .has_siblings = strlist_has(&unmarked->begun, input->topic),
+        .is_new_ledger = recovery->runtime->identity->batch == 0,
+        .is_latest = config->start == CONFIG_START_LATEST,
+        .has_headers = config->provenance == PROVENANCE_HEADERS,
+        .is_sql = is_sql,
+        .has_other_topics = is_sql && user_sql_names_topics(recovery->pipeline->sql),
+        .is_used = copied->is_used,
+        .is_cut = copied->is_cut,
+        .is_trimmed = copied->is_trimmed,
+        .is_emptied = copied->is_emptied};
 }
 
 /* Neither the outputs nor this ledger show that the item's partition was read. */
@@ -148,8 +194,22 @@ static bool unmarked_refuse(const struct unmarked *unmarked, const struct ledger
                             struct err *err)
 {
     const struct config *config = unmarked->recovery->runtime->config;
+    const bool has_run = unmarked->copied.by_us || unmarked->copied.by_others;
+    const bool has_no_copies =
+        unmarked->recovery->pipeline != NULL || config->provenance != PROVENANCE_HEADERS;
 
-    if (unmarked->recovery->pipeline != NULL) {
+    if (has_no_copies && input->next_offset != input->first_offset) {
+        return err_set(
+            err, ERR_DECISION, 0,
+            "group '%s' has no offset for '%s'[%" PRId32 "] any more. The job was at %" PRId64
+            " or further, and the outputs can't tell where. Kafka forgets the offsets of a group "
+            "that has had no member for offsets.retention.minutes. Stop all processes of the job, "
+            "and set the offsets to where it was (kafka-consumer-groups --reset-offsets): else "
+            "records come twice. Then: %s",
+            config->group_id, input->topic, input->partition, input->next_offset,
+            advice_command("reconcile --yes").text);
+    }
+    if (has_no_copies || (!has_run && input->next_offset == input->first_offset)) {
         return err_set(
             err, ERR_DECISION, 0,
             "group '%s' has no offset for '%s'[%" PRId32
@@ -223,34 +283,25 @@ static bool unmarked_report(const struct unmarked *unmarked, const char *what, s
  * that this ledger has for them. */
 static bool unmarked_begin(struct unmarked *unmarked, struct err *err)
 {
-    const struct copied_tails *copied = &unmarked->copied;
     const struct ledger_input *last_copied = NULL;
     const struct ledger_input *last_new = NULL;
     size_t copied_count = 0;
     size_t new_count = 0;
     bool skips_nothing = unmarked->recovery->runtime->config->start == CONFIG_START_EARLIEST;
 
-    for (size_t i = 0; i < unmarked->count; i++) {
+    for (size_t i = 0; i < (unmarked->forgotten ? unmarked->count : unmarked->own_count); i++) {
         size_t index = unmarked->inputs[i];
         const struct ledger_input *input = &unmarked->recovery->topics->inputs.items[index];
-        struct takeover_unmarked found = {
-            .first = input->first_offset,
-            .next = input->next_offset,
-            .copied = copied->last.count == 0 ? -1 : copied->last.inputs[index].next,
-            .by_us = copied->by_us,
-            .by_others = copied->by_others,
-            .is_cut = copied->is_cut,
-            .forgotten = unmarked->forgotten,
-            .is_untold = unmarked->is_untold};
+        const struct takeover_unmarked found = unmarked_describe(unmarked, i);
 
-        if (unmarked->items[i].offset >= 0) {
-            continue;
-        }
         if (found.copied >= 0 && !unmarked_check_copy(unmarked, index, err)) {
             return false;
         }
         if (!takeover_begin(&found, &unmarked->items[i].offset)) {
             return unmarked_refuse(unmarked, input, err);
+        }
+        if (i >= unmarked->own_count) {
+            continue;
         }
         if (!unmarked_is_new(unmarked, i)) {
             last_copied = input;
@@ -260,40 +311,48 @@ static bool unmarked_begin(struct unmarked *unmarked, struct err *err)
             new_count++;
         }
     }
-    if (unmarked->forgotten && copied_count == 0) {
+    if (unmarked->forgotten && copied_count == 0 && !unmarked->copied.by_others) {
         log_info(OWNERSHIP_NEW_JOB);
     }
     return unmarked_report(unmarked, "going on after their last copied records", copied_count,
                            last_copied, err) &&
            unmarked_report(
                unmarked,
-               unmarked->recovery->pipeline != NULL
-                   ? "beginning where auto.offset.reset says, as if they were new"
-                   : "beginning where auto.offset.reset says, as the outputs have nothing of them",
+               "beginning as with new partitions, since nothing shows that they were read",
                unmarked->forgotten && skips_nothing ? 0 : new_count, last_new, err);
 }
 
 bool start_offsets_find(struct recovery *recovery, struct group_offset *items, const size_t *inputs,
                         size_t count, struct err *err)
 {
-    struct unmarked unmarked = {
-        .recovery = recovery, .items = items, .inputs = inputs, .count = count};
-    bool is_needed = false;
-    bool ok;
+    struct unmarked unmarked = unmarked_new(recovery);
+    bool ok = true;
 
     for (size_t i = 0; i < count; i++) {
-        is_needed |= items[i].offset < 0;
+        if (items[i].offset < 0) {
+            unmarked_add(&unmarked, inputs[i]);
+        }
     }
-    if (!is_needed) {
-        return true;
+    unmarked.own_count = unmarked.count;
+    if (unmarked.count > 0) {
+        ok = unmarked_ask_group(&unmarked, err);
+        if (unmarked.forgotten) {
+            unmarked_add_rest(&unmarked);
+        }
+        ok = ok && unmarked_ask(&unmarked, err) && unmarked_begin(&unmarked, err);
     }
-    ok = unmarked_ask(&unmarked, err) && unmarked_begin(&unmarked, err);
-    copied_tails_deinit(&unmarked.copied);
+    for (size_t i = 0, next = 0; ok && i < count; i++) {
+        if (items[i].offset < 0) {
+            items[i].offset = unmarked.items[next++].offset;
+        }
+    }
+    unmarked_deinit(&unmarked);
     return ok;
 }
 
-/* ---- I6, another group's offsets ---- */
+/* ---- first offsets that are committed together ---- */
 
+/* I6, another group's offsets. */
 static bool unmarked_move_new(struct unmarked *all, struct err *err)
 {
     struct group_offset *firsts = mem_array(all->count, sizeof(*firsts));
@@ -317,30 +376,20 @@ static bool unmarked_move_new(struct unmarked *all, struct err *err)
 
 bool start_offsets_begin_all(struct recovery *recovery, struct err *err)
 {
-    const struct topics *topics = recovery->topics;
-    size_t *inputs = mem_array(topics->inputs.count, sizeof(*inputs));
-    struct unmarked all = {.recovery = recovery,
-                           .items = mem_array(topics->inputs.count, sizeof(*all.items)),
-                           .inputs = inputs};
-    bool ok;
+    struct unmarked all = unmarked_new(recovery);
+    const bool has_group = recovery->runtime->config->start_group != NULL;
+    bool ok = unmarked_ask_group(&all, err);
+    const size_t begun = all.begun.count;
 
-    for (size_t i = 0; i < topics->inputs.count; i++) {
-        const struct ledger_input *input = &topics->inputs.items[i];
-
-        if (definition_find_input(&topics->definition, input->topic) >= 0 &&
-            topics_has_input(topics, input) && !topics_inputs_is_other(topics, input)) {
-            all.items[all.count] = (struct group_offset){
-                .topic = input->topic, .partition = input->partition, .offset = -1};
-            inputs[all.count++] = i;
-        }
+    if (ok && (all.forgotten || !has_group)) {
+        unmarked_add_rest(&all);
     }
-    ok = unmarked_ask_group(&all, err) && (!all.forgotten || unmarked_ask(&all, err));
-    if (ok && all.forgotten && all.count > 0) {
-        ok = unmarked_begin(&all, err) && unmarked_move_new(&all, err) &&
+    all.own_count = all.count;
+    ok = ok && (all.count == 0 || unmarked_ask(&all, err));
+    if (ok && all.count > 0 && all.begun.count == begun) { /* else another member was faster */
+        ok = unmarked_begin(&all, err) && (!has_group || unmarked_move_new(&all, err)) &&
              takeover_lone_commit_first(recovery, all.items, all.count, err);
     }
-    copied_tails_deinit(&all.copied);
-    free(all.items);
-    free(inputs);
+    unmarked_deinit(&all);
     return ok;
 }

@@ -10,8 +10,9 @@
 MUST_CHECK bool start_offsets_find(struct recovery *recovery, struct group_offset *items,
                                    const size_t *inputs, size_t count, struct err *err);
 
-/* I6, another group's offsets: if the job's group has no offset at all, commits those of all
- * inputs, also of other members'. ERR_DECISION as above. */
+/* Commits first offsets that another member couldn't find again, also those of its partitions. With
+ * `latest`: of each topic that has no offset. With I6, another group's offsets: of all inputs, if
+ * the job's group has no offset at all. ERR_DECISION as above. */
 MUST_CHECK bool start_offsets_begin_all(struct recovery *recovery, struct err *err);
 
 #endif

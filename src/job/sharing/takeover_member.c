@@ -222,13 +222,15 @@ static bool takeover_check_topics(struct takeover_run *run, struct err *err)
     return topics_marks_check_outputs(topics, err);
 }
 
-/* I6, another group's offsets. This comes before the stable offsets are read: a killed member may
+/* I6, another group's offsets, or those of `latest`. This comes before the stable offsets are read: a killed member may
  * have left the same transaction open, and no mark names it. */
 static bool takeover_begin_job(struct takeover_run *run, struct err *err)
 {
     struct recovery *recovery = run->recovery;
+    const struct config *config = recovery->runtime->config;
 
-    if (recovery->runtime->config->start_group == NULL || recovery->database != NULL) {
+    if ((config->start_group == NULL && config->start != CONFIG_START_LATEST) ||
+        recovery->database != NULL) {
         return true;
     }
     return takeover_drop_deleted(run, err) && start_offsets_begin_all(recovery, err);

@@ -70,6 +70,28 @@ static struct last_copy *copies_in(const struct last_search *it,
                        survey->partitions[SIDE_INPUTS].count];
 }
 
+/* The job's records name their input offsets. */
+static bool has_copies(const struct config *config)
+{
+    return !config_stages_batches(config) && config->provenance == PROVENANCE_HEADERS;
+}
+
+/* A refused start leaves a ledger that knows nothing of the job's past. */
+static bool has_past(const struct survey *survey)
+{
+    return survey->ledger != NULL && ledger_identity(survey->ledger)->batch > 0;
+}
+
+static bool has_found_copy(const struct last_search *it)
+{
+    bool has = false;
+
+    for (size_t i = 0; i < it->last.count; i++) {
+        has |= it->last.inputs[i].count > 0;
+    }
+    return has;
+}
+
 static bool may_reach(const struct survey *survey, const struct survey_partition *input,
                       const struct survey_partition *output)
 {
@@ -210,6 +232,9 @@ static bool prove_copies(struct last_search *it, struct err *err)
     enum offset_kind end = it->survey->config->isolation == ISOLATION_READ_COMMITTED
                                ? OFFSET_LAST_STABLE
                                : OFFSET_LOG_END;
+    /* The job has run, and today's end offsets aren't where it began. */
+    const bool has_lost_first = it->survey->config->start == CONFIG_START_LATEST &&
+                                !has_past(it->survey) && has_found_copy(it);
 
     if (!survey_ask_span(it->survey, SIDE_INPUTS, end, err)) {
         return false;
@@ -232,7 +257,10 @@ static bool prove_copies(struct last_search *it, struct err *err)
                 input->topic, input->partition);
         }
         input->to = copy->next;
-        if (input->to < 0 && input->input != NULL && !input->is_other) {
+        if (input->to < 0 && has_lost_first) {
+            input->to = input->log[OFFSET_LOG_START];
+            it->survey->answer.must_decide = true; /* `latest` may have skipped these records */
+        } else if (input->to < 0 && input->input != NULL && !input->is_other) {
             input->to = input->input->next_offset;
             /* A member's ledger doesn't have the first offsets that came from another group. */
             is_new =
@@ -255,17 +283,16 @@ static bool find_last_copied(struct survey *survey, char **doubts, struct err *e
     struct last_search it = {.survey = survey, .doubts = doubts};
     bool ok;
 
-    if (config_stages_batches(survey->config)) {
+    if (!has_copies(survey->config)) {
         for (size_t i = 0; i < inputs; i++) {
             const struct ledger_input *input = survey->partitions[SIDE_INPUTS].items[i].input;
 
             survey->partitions[SIDE_INPUTS].items[i].to = input == NULL ? -1 : input->next_offset;
-            doubts[i] = mem_text("the records of SQL don't name their input");
+            doubts[i] = mem_text(config_stages_batches(survey->config)
+                                     ? "the records of SQL don't name their input"
+                                     : "records have no header (output.provenance)");
         }
         return true;
-    }
-    for (size_t i = 0; survey->config->provenance != PROVENANCE_HEADERS && i < inputs; i++) {
-        doubts[i] = mem_text("records have no header (output.provenance)");
     }
     ok = read_copies(&it, err) && prove_copies(&it, err);
     last_search_deinit(&it);
@@ -274,28 +301,10 @@ static bool find_last_copied(struct survey *survey, char **doubts, struct err *e
 
 /* ---- the command ---- */
 
-/* An offset without a mark. Also one that isn't there, for --to-last-copied and for a SQL job. */
+/* An offset without a mark. `arg`: whether one that isn't there counts, too. */
 static bool is_unmarked(const void *arg, const struct survey_partition *partition)
 {
-    const struct survey *survey = arg;
-
-    return partition->mark.offset >= 0
-               ? !partition->mark.ours
-               : survey->line.to_last_copied || config_stages_batches(survey->config);
-}
-
-/* The group has no mark at all, and lacks some offset. */
-static bool needs_first_offsets(const struct survey *survey)
-{
-    const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-    bool has_mark = false;
-    bool lacks = false;
-
-    for (size_t i = 0; i < inputs->count; i++) {
-        has_mark |= inputs->items[i].mark.ours;
-        lacks |= inputs->items[i].mark.offset < 0;
-    }
-    return lacks && !has_mark;
+    return partition->mark.offset >= 0 ? !partition->mark.ours : *(const bool *)arg;
 }
 
 /* What becomes of the input. `untold`: why nothing tells where it was. */
@@ -340,20 +349,28 @@ static bool choose_offsets(struct survey *survey, bool is_new, size_t *count_out
                            size_t *untold_out, struct err *err)
 {
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-    bool last_copied = survey->line.to_last_copied;
+    /* Without offsets, copies count even if nobody has asked for them. */
+    const bool seeks = survey->line.to_last_copied || (is_new && has_copies(survey->config));
     char **doubts = mem_array(inputs->count, sizeof(*doubts));
     bool ok = true;
 
     if (inputs->count > 0) {
-        ok = last_copied ? find_last_copied(survey, doubts, err)
-                         : survey_ask_first(survey, is_new, err);
+        ok = (!seeks || find_last_copied(survey, doubts, err)) &&
+             (survey->line.to_last_copied || survey_ask_first(survey, is_new, err));
     }
 
     for (size_t i = 0; ok && i < inputs->count; i++) {
         struct survey_partition *partition = &inputs->items[i];
+        const bool is_copied =
+            seeks && partition->mark.offset < 0 && doubts[i] == NULL &&
+            partition->to >=
+                (survey->config->start_group != NULL ? partition->log[OFFSET_LOG_START] + 1 : 0);
+        const bool last_copied = survey->line.to_last_copied || is_copied;
 
         partition->begins_anew = true;
         if (!last_copied) {
+            free(doubts[i]);
+            doubts[i] = NULL;
             partition->to = partition->mark.offset >= 0 ? partition->mark.offset : partition->began;
         } else if (partition->to < 0 && doubts[i] == NULL) {
             if (partition->mark.offset < 0 && survey->config->start_group == NULL) {
@@ -426,9 +443,17 @@ bool reconcile_shared(struct survey *survey, struct err *err)
     if (config_shares_database(survey->config)) {
         ok = shared_reconcile(survey, &count, err);
     } else {
-        bool is_new = needs_first_offsets(survey);
+        const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
+        bool is_new = true; /* the group has no mark at all */
+        bool lacks = false;
 
-        survey_keep(survey, SIDE_INPUTS, is_unmarked, survey);
+        for (size_t i = 0; i < inputs->count; i++) {
+            is_new &= !inputs->items[i].mark.ours;
+            lacks |= inputs->items[i].mark.offset < 0;
+        }
+        is_new &= lacks;
+        lacks &= is_new || survey->line.to_last_copied || !has_copies(survey->config);
+        survey_keep(survey, SIDE_INPUTS, is_unmarked, &lacks);
         ok = choose_offsets(survey, is_new, &count, &untold, err);
     }
     if (!ok || (survey->line.yes && count > 0 && !write_marks(survey, count, err))) {
@@ -454,7 +479,8 @@ static bool is_unproved(const void *, const struct survey_partition *partition)
 
 /* What the group and the outputs say about an input. */
 struct forgetting {
-    bool is_old;    /* the job has read another topic */
+    bool in_ledger; /* the ledger has read another topic */
+    bool is_old;    /* the job has */
     bool has_begun; /* some offset is of today's, and stays */
     bool is_unsure; /* one that goes back may be, too */
 };
@@ -463,7 +489,6 @@ struct forgetting {
 static bool forgetting_judge(struct survey *survey, struct forgetting *found, struct err *err)
 {
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-    const bool has_copies = !config_stages_batches(survey->config);
     struct last_search it = {.survey = survey};
     size_t count;
     bool ok;
@@ -473,10 +498,14 @@ static bool forgetting_judge(struct survey *survey, struct forgetting *found, st
     survey_keep(survey, SIDE_INPUTS, is_unproved, NULL);
     found->has_begun = inputs->count < count;
     found->is_unsure = false;
-    ok = (!has_copies || read_copies(&it, err)) &&
+    ok = (!has_copies(survey->config) || read_copies(&it, err)) &&
          survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err);
+    /* Neither a ledger nor a copy knows the topic that the job has read. */
+    const bool is_untold = !found->in_ledger && !has_found_copy(&it);
+
     for (size_t i = 0; ok && i < inputs->count; i++) {
         struct survey_partition *input = &inputs->items[i];
+        const bool is_unknown = is_untold && (input->input == NULL || !has_past(survey));
         const struct copied_input copy =
             i < it.last.count ? it.last.inputs[i] : (struct copied_input){0};
         const bool is_marked_old = survey_judge_input(input) == MARK_TOPIC_OTHER;
@@ -494,10 +523,9 @@ static bool forgetting_judge(struct survey *survey, struct forgetting *found, st
             continue;
         }
         /* Where nothing is proved, the person's word counts. */
-        found->is_old |=
-            input->mark.offset < 0 && (has_copies ? copy.proof == COPIES_UNPROVED
-                                                  : input->input == NULL && inputs->count == count);
-        found->is_unsure |= input->mark.offset > input->to || (!has_copies && input->input == NULL);
+        found->is_old |= input->mark.offset < 0 &&
+                         (copy.proof == COPIES_UNPROVED || (is_unknown && inputs->count == count));
+        found->is_unsure |= input->mark.offset > input->to || is_unknown;
     }
     last_search_deinit(&it);
     return ok;
@@ -507,7 +535,7 @@ bool reconcile_shared_forget(struct survey *survey, bool in_ledger, bool *is_old
                              struct err *err)
 {
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
-    struct forgetting found = {.is_old = in_ledger};
+    struct forgetting found = {.in_ledger = in_ledger, .is_old = in_ledger};
     size_t count = 0;
 
     if (!find_marks(survey, false, err)) {
