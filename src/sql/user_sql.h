@@ -23,6 +23,7 @@ struct user_sql_text {
      * ledger, and may write either to `output` or to the database. */
     bool is_shared;
     enum pipeline_json json;
+    const char *hash_secret; /* NULL = the SQL has no hmac() */
 };
 
 /* Runs the CREATE statements, in a transaction of its own, and prepares the others. Tables that are

@@ -38,6 +38,8 @@ static const char *user_sql_hint(const char *words)
         {"near \"UPDATE\"", "is there no semicolon before it?"},
         {"near \"DELETE\"", "is there no semicolon before it?"},
         {"unsafe use of", "a view or trigger must be TEMP to use it; a table or index can't"},
+        {"no such function: hmac", "it needs a secret. Put a random text into a file, and set: "
+                                   "output.table.hash.secret = ${file:PATH}"},
         {"no such column", "a string goes in single quotes, and a field of a JSON value is "
                            "value ->> 'name'"},
         {"values were supplied",
@@ -48,7 +50,7 @@ static const char *user_sql_hint(const char *words)
     };
 
     for (size_t i = 0; i < sizeof(HINTS) / sizeof(HINTS[0]); i++) {
-        if (strstr(words, HINTS[i].words) != NULL) {
+        if (strcasestr(words, HINTS[i].words) != NULL) {
             return HINTS[i].hint;
         }
     }

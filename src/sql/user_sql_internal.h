@@ -126,8 +126,8 @@ MUST_CHECK bool user_sql_headers_read(struct bytes *headers, char **made_out);
 
 /* ---- user_sql_strings.c ---- */
 
-/* Adds sha256() and REGEXP. False: SQLite had no memory. */
-MUST_CHECK bool user_sql_strings_add(sqlite3 *db);
+/* Adds sha256() and REGEXP, and hmac() unless `secret` is NULL. */
+MUST_CHECK bool user_sql_strings_add(struct ledger *ledger, const char *secret, struct err *err);
 
 /* ---- user_sql_json.c ---- */
 

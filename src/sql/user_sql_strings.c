@@ -1,6 +1,7 @@
-/* Two functions that SQLite lacks: sha256(), and regexp(), which its operator REGEXP calls. */
+/* Functions that SQLite lacks: sha256(), hmac(), and regexp(), which its operator REGEXP calls. */
 #include "sql/user_sql_internal.h"
 
+#include "base/hmac.h"
 #include "base/mem.h"
 #include "base/pattern.h"
 #include "base/text.h"
@@ -8,6 +9,7 @@
 #include <locale.h>
 #include <openssl/sha.h>
 #include <stdlib.h>
+#include <yyjson.h>
 
 static void sha256_function(sqlite3_context *context, int argc, sqlite3_value **argv)
 {
@@ -29,6 +31,25 @@ static void sha256_function(sqlite3_context *context, int argc, sqlite3_value **
         hex[2 * i + 1] = DIGITS[hash[i] & 15];
     }
     sqlite3_result_text(context, hex, (int)sizeof(hex), SQLITE_TRANSIENT);
+}
+
+/* A REAL is hashed as JSON's shortest spelling: SQLite's own text would round it to 15 digits. */
+static void hmac_function(sqlite3_context *context, int, sqlite3_value **argv)
+{
+    yyjson_val real = {0};
+    char *json = sqlite3_value_type(argv[0]) == SQLITE_FLOAT &&
+                         yyjson_set_real(&real, sqlite3_value_double(argv[0]))
+                     ? yyjson_val_write(&real, 0, NULL)
+                     : NULL;
+    const struct bytes value =
+        json != NULL ? (struct bytes){json, (int64_t)strlen(json)} : user_sql_bytes(argv[0]);
+
+    if (value.size >= 0) {
+        sqlite3_result_text(context,
+                            hmac_of(sqlite3_user_data(context), value.at, (size_t)value.size).hex,
+                            -1, SQLITE_TRANSIENT);
+    }
+    free(json);
 }
 
 static void regexp_free(void *regex)
@@ -97,13 +118,18 @@ static void regexp_function(sqlite3_context *context, int argc, sqlite3_value **
     }
 }
 
-bool user_sql_strings_add(sqlite3 *db)
+bool user_sql_strings_add(struct ledger *ledger, const char *secret, struct err *err)
 {
     /* No table or index may use them: other programs that open the ledger lack them. */
     const int flags = SQLITE_UTF8 | SQLITE_DETERMINISTIC | SQLITE_DIRECTONLY;
+    sqlite3 *db = ledger->db;
 
-    return sqlite3_create_function(db, "sha256", 1, flags, NULL, sha256_function, NULL, NULL) ==
-               SQLITE_OK &&
-           sqlite3_create_function(db, "regexp", 2, flags, NULL, regexp_function, NULL, NULL) ==
-               SQLITE_OK;
+    return (sqlite3_create_function(db, "sha256", 1, flags, NULL, sha256_function, NULL, NULL) ==
+                SQLITE_OK &&
+            sqlite3_create_function(db, "regexp", 2, flags, NULL, regexp_function, NULL, NULL) ==
+                SQLITE_OK &&
+            (secret == NULL ||
+             sqlite3_create_function_v2(db, "hmac", 1, flags, mem_text(secret), hmac_function, NULL,
+                                        NULL, free) == SQLITE_OK)) ||
+           ledger_error(ledger, err, "cannot prepare for the user's SQL");
 }

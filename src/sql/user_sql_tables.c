@@ -474,7 +474,7 @@ bool user_sql_add_tables(struct user_sql *sql, struct err *err)
     if (sqlite3_create_module(db, "batch", &BATCH, sql) == SQLITE_OK &&
         sqlite3_create_module(db, "output", &OUTPUT, sql) == SQLITE_OK &&
         sqlite3_create_module(db, "set_aside", &SET_ASIDE, sql) == SQLITE_OK &&
-        user_sql_headers_add(db) && user_sql_strings_add(db) &&
+        user_sql_headers_add(db) &&
         sqlite3_create_function(db, "batch_time", 0, flags, sql, batch_time_function, NULL, NULL) ==
             SQLITE_OK &&
         sqlite3_create_function(db, "value_schema", 3, flags, sql, value_schema_function, NULL,

@@ -81,11 +81,12 @@ static bool pipeline_check_secrets(const struct user_sql_text *source, struct er
         }
     }
     return !hashes || reference == NULL ||
-           err_set(err, ERR_SETTINGS, 0,
-                   "%s:%d: SQL doesn't fill in ${file:…} or ${env:…}, so sha256() would get that "
-                   "text as its secret. Write the secret itself there, and protect the file. If "
-                   "the text is meant, write '$' || '{…'",
-                   source->file, sql_line_of(source->text, reference));
+           err_set(
+               err, ERR_SETTINGS, 0,
+               "%s:%d: SQL doesn't fill in ${file:…} or ${env:…}, so sha256() would get that "
+               "text as its secret. Write hmac(VALUE) instead, and set: "
+               "output.table.hash.secret = ${file:PATH}. If the text is meant, write '$' || '{…'",
+               source->file, sql_line_of(source->text, reference));
 }
 
 char *pipeline_text(const struct config *config, struct user_sql_text *source_out, struct err *err)
@@ -98,6 +99,7 @@ char *pipeline_text(const struct config *config, struct user_sql_text *source_ou
         .only_creates = config->output_table != NULL,
         .is_shared = config->group_share,
         .json = config->pipeline_json,
+        .hash_secret = config->table.hash_secret,
     };
     return text;
 }
