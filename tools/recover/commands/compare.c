@@ -52,6 +52,12 @@ bool compare_init(struct compare *compare, struct survey *survey, bool is_repair
                        "compared with their source. To check this job's outputs: %s",
                        advice_command("audit").text);
     }
+    if (config->table.route != NULL) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "with output.table.route, a table has only a part of its source's rows, "
+                       "so it can't be compared or repaired. Let Debezium take a new snapshot: see "
+                       "oncesink-drift(7)");
+    }
     if (options.deletes && config->table.deletes == TABLE_DELETES_IGNORE) {
         return err_set(
             err, ERR_SETTINGS, 0,

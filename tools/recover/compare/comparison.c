@@ -8,6 +8,8 @@
 #include "table/row/field_map.h"
 #include "table/row/row.h"
 
+#include <strings.h>
+
 /* ---- the columns ---- */
 
 static bool column_is_enum(const struct comparison *comparison, enum table_side side,
@@ -20,6 +22,7 @@ static bool column_is_enum(const struct comparison *comparison, enum table_side 
 }
 
 static const char EXCLUDED[] = "excluded";
+static const char HASHED[] = "hashed";
 static const char MASKED[] = "masked";
 static const char UNSENT[] = "in no event";
 
@@ -44,6 +47,20 @@ static bool facts_leave_unmapped(const struct comparison_facts *facts, const cha
     return is_unmapped;
 }
 
+/* output.table.hash names the column, or a part of it. As in the job, case doesn't matter. */
+static bool facts_hash(const struct comparison_facts *facts, const char *name)
+{
+    const struct field_map *map = facts->defs[IN_COPY]->map;
+    const size_t size = strlen(name);
+    bool hashes = false;
+
+    for (size_t i = map == NULL ? 0 : map->cut_count; map != NULL && i < map->paths.count; i++) {
+        hashes |= strncasecmp(map->paths.items[i], name, size) == 0 &&
+                  strchr(".", map->paths.items[i][size]) != NULL;
+    }
+    return hashes;
+}
+
 /* Why no event brings the column's values; NULL = they do, as far as is known. */
 static const char *comparison_why_unsent(const struct comparison *comparison, const char *name)
 {
@@ -61,6 +78,9 @@ static const char *comparison_why_unsent(const struct comparison *comparison, co
     }
     if (is_excluded || facts_leave_unmapped(facts, name)) {
         return EXCLUDED;
+    }
+    if (facts_hash(facts, name)) {
+        return HASHED;
     }
     if (field == NULL) {
         return facts->source_table == NULL ? NULL : UNSENT;
@@ -94,7 +114,9 @@ static void comparison_leave_out(struct comparison *comparison, const struct col
     if (why == EXCLUDED || why == MASKED) {
         return;
     }
-    strbuf_list(&comparison->unproven, ", ", "%s (%s)", name, why);
+    if (why != HASHED) {
+        strbuf_list(&comparison->unproven, ", ", "%s (%s)", name, why);
+    }
     if (why == UNSENT && column_is_unpublished(comparison, pair->source)) {
         return; /* an event's row would lack it, too */
     }
@@ -271,6 +293,10 @@ void comparison_init(struct comparison *comparison, const struct comparison_fact
     *comparison = (struct comparison){
         .facts = *facts,
         .columns = mem_array(source->count, sizeof(*comparison->columns)),
+        .has_hashed_key = copy->map != NULL &&
+                          (copy->map->has_hashed_key ||
+                           (copy->map->hashes_key &&
+                            (facts->source_table == NULL || facts->source_table->key.count == 0))),
         .deleted = has_soft_deletes ? copy->parts[FROM_DELETED] : NULL,
     };
     if (facts->config->table.deletes == TABLE_DELETES_MARK) {
@@ -286,6 +312,7 @@ void comparison_init(struct comparison *comparison, const struct comparison_fact
         const char *why = comparison_why_unsent(comparison, facts->source_table->key.items[i]);
 
         comparison->has_masked_key |= why != NULL;
+        comparison->has_hashed_key |= facts_hash(facts, facts->source_table->key.items[i]);
     }
     comparison_choose_key(comparison);
     /* Without a key, the job finds a row by the texts of all its columns. */

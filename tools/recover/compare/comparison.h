@@ -54,13 +54,12 @@ struct comparison {
     struct buffer left_out;       /* the source's other columns, as "iban (masked), …" */
     struct buffer unmapped;       /* the names of those that the mapping leaves out */
     struct buffer advice;         /* statements for the copy that would help, a line each */
-    /* Those of `left_out` that are neither masked nor excluded, in the same form. Nobody has chosen
-     * to leave them out, and they may differ. */
+    /* Those of `left_out` that are not masked, hashed or excluded, in the same form. Nobody has chosen to leave them out, and they may differ. */
     struct buffer unproven;
     /* Why `repair` must not insert a row, as a sentence; NULL = it may. */
     char *insert_refusal;
     bool hides_values; /* the copy has a column of `left_out` */
-    bool has_masked_key;
+    bool has_masked_key, has_hashed_key;
 };
 
 void comparison_init(struct comparison *comparison, const struct comparison_facts *facts);

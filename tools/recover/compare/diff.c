@@ -399,7 +399,9 @@ bool diff_describe(struct diff *diff, struct diff_table *table, struct err *err)
     if (table->refusal == NULL) {
         table->refusal = comparison_refusal(&table->comparison, diff->options.deletes);
     }
-    if (table->comparison.count == 0) {
+    if (table->comparison.has_hashed_key) {
+        table->not_compared = table->refusal = "output.table.hash hashes its key";
+    } else if (table->comparison.count == 0) {
         table->not_compared = "none of its columns can be compared";
     } else if (table->source_table == NULL && table->defs[IN_COPY]->parts[FROM_DELETED] != NULL &&
                table->defs[IN_SOURCE]->parts[FROM_DELETED] != NULL) { /* FORM_DELETED_FIELD */
