@@ -213,6 +213,21 @@ static void print_events(FILE *out, const struct metrics *metrics)
     }
 }
 
+static void print_routes(FILE *out, const struct metrics *metrics)
+{
+    char *const *pairs = metrics->routes.items;
+
+    print_family(out, "route_skipped_records_total", COUNTER,
+                 "Settled records that output.table.route.others = skip has left out.");
+    print_sample(out, metrics, "route_skipped_records_total", NULL, NULL);
+    fprintf(out, "} %s\n", pairs[1]);
+    print_family(out, "route_records_total", COUNTER, "Settled records, by their route's table.");
+    for (size_t i = 2; i < metrics->routes.count; i += 2) {
+        print_sample(out, metrics, "route_records_total", "table", pairs[i]);
+        fprintf(out, "} %s\n", pairs[i + 1]);
+    }
+}
+
 static void print_partitions(FILE *out, const struct metrics *metrics)
 {
     static const struct {
@@ -275,6 +290,9 @@ static void print_job(FILE *out, const struct metrics *metrics)
     }
     if (metrics->figures.last_wall_ms > 0) {
         print_last_batch(out, metrics);
+    }
+    if (metrics->routes.count > 0) {
+        print_routes(out, metrics);
     }
     print_events(out, metrics);
     print_partitions(out, metrics);

@@ -37,6 +37,7 @@ struct metrics {
     int64_t standby;        /* 1 = another process runs the job */
     int64_t topic_bytes;
     struct ledger_figures figures;
+    struct strlist routes; /* of ledger_status_routes, borrowed; empty = the job has none */
     const struct ledger_input *inputs; /* borrowed */
     const struct ledger_age *ages;     /* beside them; NULL = none */
     size_t input_count;

@@ -257,6 +257,7 @@ static void write_metrics(struct job *job, bool up, int exit_code)
         .standby = job_is_standby(job),
         .topic_bytes = job->ledger_topic == NULL ? 0 : ledger_topic_sent_bytes(job->ledger_topic),
         .figures = status->figures,
+        .routes = status->routes,
         .inputs = job->topics.inputs.items,
         .ages = status->ages.items,
         .input_count = job->topics.inputs.count,
@@ -279,10 +280,12 @@ static void write_metrics(struct job *job, bool up, int exit_code)
 
 static void count_and_write(struct job *job, bool up, int exit_code)
 {
+    struct ledger *ledger = job->runtime.ledger;
     struct err err;
 
-    if (job->runtime.ledger != NULL &&
-        !ledger_figures(job->runtime.ledger, &job->status->figures, &err)) {
+    if (ledger != NULL && (!ledger_figures(ledger, &job->status->figures, &err) ||
+                           (job->runtime.config->table.route != NULL &&
+                            !ledger_status_routes(ledger, &job->status->routes, &err)))) {
         complain(job->status, &err);
     }
     write_metrics(job, up, exit_code);
@@ -503,6 +506,7 @@ void status_ended(struct job *job, bool ok, struct err *err)
     }
     input_lag_deinit(&status->lag);
     input_ages_deinit(&status->ages);
+    strlist_deinit(&status->routes);
     free(status->ages_in_lock);
     free(status);
     job->status = NULL;

@@ -61,6 +61,7 @@ struct status {
 
     const char *metrics_path; /* NULL = no file is wanted */
     struct ledger_figures figures;
+    struct strlist routes; /* of ledger_status_routes */
     int64_t start_wall_ms;
     int64_t written_ms; /* CLOCK_MONOTONIC: when metrics were last written; 0 = never */
     bool due;           /* a batch was settled since then */
