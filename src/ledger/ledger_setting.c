@@ -146,6 +146,14 @@ bool ledger_state_stage(struct ledger *ledger, const char *kind, const char *nam
            ledger_state_put(ledger, kind, name, value, wall_ms, err);
 }
 
+bool ledger_state_reset_routed(struct ledger *ledger, struct err *err)
+{
+    return ledger_run(ledger, err,
+                      "REPLACE INTO oncesink_state SELECT ?1, name, value + 0, wall_ms "
+                      "FROM oncesink_state WHERE kind = 'before ' || ?1",
+                      STATE_ROUTED);
+}
+
 /* ---- the cache of schemas ---- */
 
 bool ledger_schema_cache_find(struct ledger *ledger, const char *registry, const char *path,

@@ -40,4 +40,8 @@ MUST_CHECK bool ledger_state_put(struct ledger *ledger, const char *kind, const 
 MUST_CHECK bool ledger_state_stage(struct ledger *ledger, const char *kind, const char *name,
                                    const char *value, int64_t wall_ms, struct err *err);
 
+/* [txn] Resets the counts by route to those of the last settled batch. A member gives a batch up
+ * without ledger_give_up_batch (G10, the batch in memory). */
+MUST_CHECK bool ledger_state_reset_routed(struct ledger *ledger, struct err *err);
+
 #endif

@@ -10,6 +10,7 @@
 
 #include "base/clock.h"
 #include "base/count.h"
+#include "base/hmac.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/strbuf.h"
@@ -150,6 +151,8 @@ static bool definition_reduce(const struct config_row *row, const char *sql, cha
 
     if (strcmp(row->name, "pipeline.sql") == 0) {
         reduced = definition_normal_sql(sql);
+    } else if (strcmp(row->name, "output.table.hash.secret") == 0) {
+        reduced = mem_text(hmac_of(*value, "", 0).hex);
     } else if (row->is_secret) {
         reduced = mem_text("set");
     } else if (row->type == CONFIG_TYPE_TOPICS && config_list_read(*value, &topics, err)) {

@@ -33,6 +33,7 @@
 #include "job/stage/table_check.h"
 #include "ledger/ledger_cache.h"
 #include "ledger/ledger_database.h"
+#include "ledger/ledger_state.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -256,6 +257,9 @@ static bool staging_transaction(void *arg, struct err *err)
 {
     struct staging *staging = arg;
 
+    if (is_in_memory(staging) && !ledger_state_reset_routed(staging->job->runtime.ledger, err)) {
+        return false;
+    }
     if (!staging_run(staging, err) || !staging_check_drift(staging, err)) {
         return false;
     }

@@ -190,7 +190,8 @@ def test_metrics_agree_with_the_ledger_and_end_with_the_service(new_job):
         metrics(job), "oncesink_metrics_timestamp_seconds") > before, job.service)      # idle
     there = {name for name, _ in metrics(job)} | {"oncesink_exit_code", "oncesink_set_aside_waiting_records",
                                                   "oncesink_input_source_timestamp_seconds", "oncesink_standby",
-                                                  "oncesink_ledger_topic_sent_bytes_total"}
+                                                  "oncesink_ledger_topic_sent_bytes_total", "oncesink_route_records_total",
+                                                  "oncesink_route_skipped_records_total"}
     manual = re.sub(r"oncesink_compare_\w+", "", text("oncesink-monitoring.7"))       # those aren't the job's
     assert set(re.findall(r"\boncesink_[a-z]\w+", manual)) == there
     assert set(re.findall(r"^\| `(oncesink_\w+)` ", manual, re.M)) == there      # each in the table
