@@ -77,7 +77,8 @@ static void without_an_offset_the_outputs_tell_where_to_begin(void **state)
         {{.first = 1000, .next = 1500, .copied = -1, .by_us = true, .by_others = true},
          CANT_BE_TOLD},
         {{.first = 1000, .next = 1500, .copied = -1, .forgotten = true}, CANT_BE_TOLD},
-        /* The group has forgotten all, and the outputs have the job's copies of other partitions. */
+        /* The group has forgotten all, and the outputs have the job's copies of other
+         * partitions. */
         {{COPY, .by_others = true}, 0},
         {{COPY, .by_others = true, .is_cut = true}, CANT_BE_TOLD},
         {{COPY, .by_others = true, .is_trimmed = true, .end = 5}, CANT_BE_TOLD},

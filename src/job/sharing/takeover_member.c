@@ -222,8 +222,8 @@ static bool takeover_check_topics(struct takeover_run *run, struct err *err)
     return topics_marks_check_outputs(topics, err);
 }
 
-/* I6, another group's offsets, or those of `latest`. This comes before the stable offsets are read: a killed member may
- * have left the same transaction open, and no mark names it. */
+/* I6, another group's offsets, or those of `latest`. This comes before the stable offsets are read:
+ * a killed member may have left the same transaction open, and no mark names it. */
 static bool takeover_begin_job(struct takeover_run *run, struct err *err)
 {
     struct recovery *recovery = run->recovery;

@@ -58,7 +58,8 @@ MUST_CHECK bool table_run_init(struct table_run *table_run, struct output_table 
                                struct batch_run *run, struct err *err);
 void table_run_deinit(struct table_run *table_run);
 
-/* row_make for table_run->topic, into table_run->row. `is_matched`: row_match_usual has accepted the change. */
+/* row_make for table_run->topic, into table_run->row. `is_matched`: row_match_usual has accepted
+ * the change. */
 bool table_run_make_row(struct table_run *table_run, struct change *change, size_t record,
                         bool is_matched);
 
