@@ -33,11 +33,10 @@ struct chunk {
     bool may_be_value; /* postgres_fault.may_be_value */
 };
 
-bool postgres_write_anew(struct postgres *postgres, struct err *err)
+bool postgres_write_anew(struct postgres *postgres, bool is_immediate, struct err *err)
 {
-    return postgres_run(
-        postgres, mem_text("ROLLBACK TO rows; SET CONSTRAINTS ALL IMMEDIATE; SAVEPOINT chunk"),
-        err);
+    return postgres_runf(postgres, err, "ROLLBACK TO rows; %sSAVEPOINT chunk",
+                         is_immediate ? "SET CONSTRAINTS ALL IMMEDIATE; " : "");
 }
 
 bool postgres_write_roll_back(struct postgres *postgres, struct err *err)

@@ -49,8 +49,8 @@ MUST_CHECK bool postgres_write_pipelined(struct postgres *postgres, struct postg
 MUST_CHECK bool postgres_write(struct postgres *postgres, const struct postgres_rows *rows,
                                struct err *err);
 
-/* Rolls all rows back. From now on no constraint is deferred, so the row that breaks one can be
- * found. */
-MUST_CHECK bool postgres_write_anew(struct postgres *postgres, struct err *err);
+/* Rolls all rows back. `is_immediate`: from now on no constraint is deferred, so the row that
+ * breaks one can be found. */
+MUST_CHECK bool postgres_write_anew(struct postgres *postgres, bool is_immediate, struct err *err);
 
 #endif

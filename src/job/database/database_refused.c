@@ -35,12 +35,17 @@ void database_refused_in_member(struct database_refused *refused, struct ledger_
     refused->earlier_count = earlier_count;
 }
 
+static void refused_row_deinit(struct ledger_refused_row *row)
+{
+    ledger_row_origin_deinit(&row->origin);
+    free(row->value);
+    free(row->reason);
+}
+
 void database_refused_reset(struct database_refused *refused)
 {
     for (size_t i = 0; i < refused->count; i++) {
-        ledger_row_origin_deinit(&refused->rows[i].origin);
-        free(refused->rows[i].value);
-        free(refused->rows[i].reason);
+        refused_row_deinit(&refused->rows[i]);
     }
     refused->count = refused->first = 0;
 }
@@ -343,6 +348,89 @@ bool database_refused_add_table(struct database_refused *refused, const bool *le
     }
     free(lines);
     return ok;
+}
+
+/* ---- a record with several rows ---- */
+
+struct gone_record {
+    struct rows_origin origin;
+    bool has_row;
+};
+
+static int origin_compare(const void *a, const void *b)
+{
+    static_assert(sizeof(struct rows_origin) == 2 * sizeof(int64_t), "it has no padding");
+    return memcmp(a, b, sizeof(struct rows_origin));
+}
+
+/* The origin of each of the batch's rows. The caller frees them. */
+static struct rows_origin *rows_list_origins(const struct rows *rows)
+{
+    struct rows_origin *origins = mem_array(rows_count(rows), sizeof(*origins));
+
+    for (size_t t = 0, at = 0; t < rows->table_count; t++) {
+        struct bytes *lines = rows_lines(&rows->tables[t]);
+
+        for (size_t i = 0; i < rows->tables[t].count; i++) {
+            origins[at++] = rows_origin(lines[i]);
+        }
+        free(lines);
+    }
+    return origins;
+}
+
+bool database_refused_spread(struct database_refused *refused, bool *left_out, bool *has_more_out,
+                             struct err *err)
+{
+    const struct rows *rows = &refused->job->active.outbox.rows;
+    const size_t count = rows_count(rows);
+    struct rows_origin *origins;
+    struct gone_record *gone;
+    size_t gone_count = 0;
+    size_t kept = 0;
+
+    *has_more_out = false;
+    if (refused->job->runtime.config->table.route == NULL ||
+        (refused->count == 0 && memchr(left_out, true, count) == NULL)) {
+        return true;
+    }
+    if (!refused_load_batch(refused, err)) {
+        return false;
+    }
+    if (refused->earlier_count > 0) {
+        return true; /* these rows are retried without their records */
+    }
+    origins = rows_list_origins(rows);
+    for (size_t i = 0; i < refused->count; i++) {
+        left_out[refused->rows[i].position] = true;
+    }
+    gone = mem_array(count, sizeof(*gone));
+    for (size_t at = 0; at < count; at++) {
+        gone[gone_count].origin = origins[at];
+        gone_count += left_out[at];
+    }
+    qsort(gone, gone_count, sizeof(*gone), origin_compare);
+    for (size_t at = 0; at < count; at++) {
+        if (!left_out[at] &&
+            bsearch(&origins[at], gone, gone_count, sizeof(*gone), origin_compare)) {
+            left_out[at] = *has_more_out = true;
+        }
+    }
+    for (size_t i = 0; i < refused->count; i++) { /* each record keeps its first refused row */
+        struct gone_record *record = bsearch(&origins[refused->rows[i].position], gone, gone_count,
+                                             sizeof(*gone), origin_compare);
+
+        if (record->has_row) {
+            refused_row_deinit(&refused->rows[i]);
+        } else {
+            refused->rows[kept++] = refused->rows[i];
+        }
+        record->has_row = true;
+    }
+    refused->count = kept;
+    free(gone);
+    free(origins);
+    return true;
 }
 
 /* ---- their records ---- */

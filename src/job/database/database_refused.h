@@ -43,6 +43,13 @@ MUST_CHECK bool database_refused_add(void *arg, size_t row, struct bytes line, s
 MUST_CHECK bool database_refused_add_table(struct database_refused *refused, const bool *left_out,
                                            struct err *err);
 
+/* With routes, a record may have rows for several tables. It is set aside once, and as a whole: a
+ * retry makes all of them again. `left_out` has a flag for each of the batch's rows. This sets the
+ * flags of all rows of each record that has a refused row, or one that is left out.
+ * *has_more_out: some of them may have been written. */
+MUST_CHECK bool database_refused_spread(struct database_refused *refused, bool *left_out,
+                                        bool *has_more_out, struct err *err);
+
 /* When this returns true, the ledger's disk has the refused rows, with what a retry needs, and the
  * outbox has their dead letters, if the job sends any. The batch has a new stamp. */
 MUST_CHECK bool database_refused_store(struct database_refused *refused, struct err *err);

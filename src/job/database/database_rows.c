@@ -112,6 +112,7 @@ static bool batch_tables_init(struct batch_tables *tables, struct database *data
     /* A batch that is still being synced has just been staged, so none of its rows is left out. */
     ok = (database->is_shared || database->job->delivery.unsynced ||
           ledger_refused_left_out(database->job->runtime.ledger, tables->left_out, count, err)) &&
+         database_refused_spread(refused, tables->left_out, &(bool){false}, err) &&
          postgres_tables_lock(&database->tables, database->postgres, names, tables->count, err);
     for (size_t i = 0; ok && i < tables->count; i++) {
         tables->items[i].def = postgres_tables_peek(&database->tables, names[i]);
@@ -124,7 +125,8 @@ static bool batch_tables_init(struct batch_tables *tables, struct database *data
                                          &tables->items[i].other_job, err);
         }
     }
-    for (size_t i = 0; ok && replaces_nul && i < rows->table_count; i++) {
+    /* Refused rows point into the lines, of which an earlier pass has replaced the zero bytes. */
+    for (size_t i = 0; ok && replaces_nul && refused->count == 0 && i < rows->table_count; i++) {
         struct rows_table *table = &rows->tables[i];
         struct table_def *def =
             table->count > 0 ? postgres_tables_peek(&database->tables, table->name) : NULL;
@@ -203,9 +205,9 @@ static bool database_write_table(struct database *database, const struct postgre
 }
 
 /* The tables after one that fails have been sent in vain. So fewer are sent next: as many as were
- * written, and then twice as many each time. */
+ * written, and then twice as many each time. *again_out: as from database_refused_spread. */
 static bool database_write_tables(struct database *database, struct database_refused *refused,
-                                  struct err *err)
+                                  bool *again_out, struct err *err)
 {
     struct batch_tables tables;
     bool ok = batch_tables_init(&tables, database, refused, err);
@@ -233,7 +235,7 @@ static bool database_write_tables(struct database *database, struct database_ref
     }
     /* Some warnings come only when the rows are written. The ledger gets them before PostgreSQL
      * commits: after that, a new process wouldn't write these rows again. */
-    ok = ok &&
+    ok = ok && database_refused_spread(refused, tables.left_out, again_out, err) &&
          runtime_commit_warnings(&database->job->runtime, database->job->active.plan.number, err);
     for (size_t i = 0; i < tables.count; i++) {
         free(tables.items[i].other_job);
@@ -244,17 +246,26 @@ static bool database_write_tables(struct database *database, struct database_ref
 }
 
 /* Deferred constraints are checked after the last row. If one is broken, the error doesn't tell by
- * which row. So the batch is written once more, with immediate constraints. */
+ * which row. So the batch is written once more, with immediate constraints. It is also written once
+ * more if only some rows of a record are refused. */
 bool database_write_rows(struct database *database, struct database_refused *refused,
                          struct err *err)
 {
-    if (database_write_tables(database, refused, err)) {
-        return true;
+    for (bool is_immediate = false;;) {
+        bool again = true;
+
+        if (!database_write_tables(database, refused, &again, err)) {
+            if (err->kind != ERR_CONTENT || is_immediate) {
+                return false;
+            }
+            database_refused_reset(refused);
+            is_immediate = again = true;
+        }
+        if (!again) {
+            return true;
+        }
+        if (!postgres_write_anew(database->postgres, is_immediate, err)) {
+            return false;
+        }
     }
-    if (err->kind != ERR_CONTENT) {
-        return false;
-    }
-    database_refused_reset(refused);
-    return postgres_write_anew(database->postgres, err) &&
-           database_write_tables(database, refused, err);
 }
