@@ -285,6 +285,19 @@ static void add_merge(struct buffer *text, const struct postgres_writer *writer,
         strbuf_add(text, " UNION SELECT -" FLAG_POSITION NEW_ROWS_WITH_FLAG, FLAG_PLACEHOLDER,
                    FLAG_PLACEHOLDER);
     }
+    for (size_t i = 0; i < writer->width; i++) { /* an unavailable mark needs an unmarked row */
+        const struct column_map *map = &writer->maps[i];
+
+        if (map->is_kept && map->source == FROM_DELETED) {
+            strbuf_add(text,
+                       " UNION SELECT " RAISE(
+                           FLAG_POSITION) " FROM oncesink_rows s, %s t WHERE %s "
+                                          "AND substr(" FLAGS
+                                          ", %zu, 1) = '%c' AND t.%s::text IN ('true', '1')",
+                       FLAG_UNAVAILABLE, def->name, lists->same_key.at, i + 1, FLAG_UNAVAILABLE,
+                       map->column->sql_name);
+        }
+    }
     if (writer->has_updates) {
         strbuf_add(text, " UNION SELECT NULL" NEW_ROWS_WITH_FLAG, FLAG_UPDATE);
     }

@@ -41,6 +41,27 @@ static bool table_run_has_one_partition(const struct table_run *table_run, size_
     return ranges == 1;
 }
 
+/* Where deleted rows stay, a row that comes back to a table would find outdated large values there.
+ * So the old row must be unmarked: an unavailable mark asks the statement for that. The old row of
+ * a changed key is always marked. */
+static bool row_check_old_values(struct row *row, const struct table_def *def,
+                                 const struct table_settings *settings, const struct change *change)
+{
+    const struct column *mark = def->parts[FROM_DELETED];
+
+    if (settings->deletes == TABLE_DELETES_IGNORE ||
+        (mark != NULL && change_old_key(change->record).size >= 0)) {
+        return row_refuse(row, "value",
+                          "Debezium has left out a large value. The table keeps rows that have "
+                          "left its route, so its value may be outdated. Take a blocking snapshot, "
+                          "and set " CELL_WHOLE_ROWS " in the source");
+    }
+    if (mark != NULL) {
+        row->cells[mark - def->columns].kind = CELL_UNAVAILABLE;
+    }
+    return true;
+}
+
 bool table_run_make_row(struct table_run *table_run, struct change *change, size_t record,
                         bool is_matched)
 {
@@ -59,7 +80,9 @@ bool table_run_make_row(struct table_run *table_run, struct change *change, size
         .is_matched = is_matched,
     };
 
-    return row_make(&table_run->row, topic->target->def, &source, change);
+    return row_make(&table_run->row, topic->target->def, &source, change) &&
+           (topic->target->route == NULL || !table_run->row.lacks_values ||
+            row_check_old_values(&table_run->row, topic->target->def, table_run->settings, change));
 }
 
 bool table_run_set_aside(struct table_run *table_run, size_t record, struct err *err)
@@ -238,8 +261,8 @@ static bool table_run_take(struct table_run *table_run, struct change *change, s
 }
 
 /* A change event may fit once its table is altered. */
-static bool table_run_try(struct table_run *table_run, struct change *change, size_t record, void *,
-                          struct err *err)
+bool table_run_try(struct table_run *table_run, struct change *change, size_t record, void *,
+                   struct err *err)
 {
     return table_run->topic->target->def == NULL ||
            (table_run->settings->alter_columns && change->is_debezium) ||

@@ -108,6 +108,9 @@ void table_run_read(struct table_run *table_run, struct topic_target *topic, str
 typedef bool table_run_step(struct table_run *table_run, struct change *change, size_t record,
                             void *arg, struct err *err);
 
+/* The step that writes nothing: it only sets aside a record that doesn't fit. */
+table_run_step table_run_try;
+
 /* Calls `step` for each table that the record concerns, until it is set aside. */
 MUST_CHECK bool table_run_visit(struct table_run *table_run, size_t record, table_run_step *step,
                                 void *arg, struct err *err);

@@ -108,12 +108,16 @@ static bool visit_is_aside(const struct visit *visit)
     return visit->table_run->run->records->items[visit->record].fate != RECORD_IN_BATCH;
 }
 
+/* Does nothing if `table` is NULL, or an earlier table has set the record aside. */
 static bool visit_table(struct visit *visit, struct topic_target *table, enum visit_form form,
-                        struct err *err)
+                        table_run_step *step, struct err *err)
 {
     struct change *change = visit->change;
     const struct change_part none = {.text.size = -1};
 
+    if (table == NULL || (visit->is_used && visit_is_aside(visit))) {
+        return true;
+    }
     if (visit->is_used) {
         change_deinit(change);
         table_run_parse(visit->table_run, change, visit->record);
@@ -128,7 +132,7 @@ static bool visit_table(struct visit *visit, struct topic_target *table, enum vi
         change->before = change->before.json != NULL ? change->before : change->row;
         change->row = none;
     }
-    return visit->step(visit->table_run, change, visit->record, visit->arg, err);
+    return step(visit->table_run, change, visit->record, visit->arg, err);
 }
 
 static bool table_takes_deletes(const struct topic_target *table,
@@ -148,7 +152,7 @@ static bool visit_others(struct visit *visit, const struct topic_target *spared,
         struct topic_target *table = visit->input->tables[i];
 
         ok = table == spared || !table_takes_deletes(table, visit->table_run->settings) ||
-             visit_table(visit, table, form, err);
+             visit_table(visit, table, form, visit->step, err);
     }
     return ok;
 }
@@ -197,10 +201,8 @@ static bool visit_delete(struct visit *visit, enum route_verdict verdict, struct
     if (visit->own == NULL && (is_by_before || (has_history && !has_keyed))) {
         return visit_none(visit, verdict, err);
     }
-    if (visit->own != NULL && !visit_table(visit, visit->own, AS_IT_IS, err)) {
-        return false;
-    }
-    return is_by_before || visit_others(visit, visit->own, AS_IT_IS, err);
+    return visit_table(visit, visit->own, AS_IT_IS, visit->step, err) &&
+           (is_by_before || visit_others(visit, visit->own, AS_IT_IS, err));
 }
 
 /* True: the key of this row may be in another table. An insert's can't, unless it is the second
@@ -216,6 +218,23 @@ static bool change_may_leave_table(const struct change *change,
            change_old_key(change->record).size >= 0;
 }
 
+/* A row without a key changes its table. A retry would repeat either half, so the new row is tried
+ * before the old one is deleted, and is written only after that. */
+static bool visit_move(struct visit *visit, struct topic_target *old, struct err *err)
+{
+    const struct table_run *table_run = visit->table_run;
+    const enum visit_form form =
+        table_takes_deletes(visit->own, table_run->settings) ? AS_INSERT : AS_IT_IS;
+
+    if (visit_is_aside(visit)) {
+        return true;
+    }
+    return (!table_run->is_taking || visit_table(visit, visit->own, form, table_run_try, err)) &&
+           (!table_takes_deletes(old, table_run->settings) ||
+            visit_table(visit, old, AS_DELETE, visit->step, err)) &&
+           visit_table(visit, visit->own, form, visit->step, err);
+}
+
 static bool visit_write(struct visit *visit, enum route_verdict verdict, struct err *err)
 {
     struct table_run *table_run = visit->table_run;
@@ -226,33 +245,24 @@ static bool visit_write(struct visit *visit, enum route_verdict verdict, struct 
     const bool has_key = !change_part_is_null(&change->key) || settings->key == TABLE_KEY_VALUE;
     const bool has_old = may_leave && change->before.json != NULL && settings->route[0] == '$';
     struct topic_target *old = NULL;
-    bool is_moved;
 
     if (has_old) {
         (void)routes_find(table_run->targets, visit->input, change, &change->before, false, &old,
                           &(struct row){0});
     }
-    is_moved = has_old && !has_key && old != visit->own;
-    if (visit->own == NULL) {
-        if (!visit_none(visit, verdict, err)) {
-            return false;
-        }
-    } else if (!visit_table(visit, visit->own,
-                            is_moved && table_takes_deletes(visit->own, settings) ? AS_INSERT
-                                                                                  : AS_IT_IS,
-                            err)) {
+    if (visit->own == NULL && !visit_none(visit, verdict, err)) {
+        return false;
+    }
+    if (has_old && !has_key && old != visit->own) {
+        return visit_move(visit, old, err);
+    }
+    if (!visit_table(visit, visit->own, AS_IT_IS, visit->step, err)) {
         return false;
     }
     /* A row that lacks large values has its old row in its own table, or else is refused. */
-    if (!may_leave || visit_is_aside(visit) ||
-        (visit->own != NULL && table_run->row.lacks_values)) {
-        return true;
-    }
-    if (!has_key) {
-        return !is_moved || !table_takes_deletes(old, settings) ||
-               visit_table(visit, old, AS_DELETE, err);
-    }
-    return (old != NULL && old == visit->own) || visit_others(visit, visit->own, AS_DELETE, err);
+    return !may_leave || !has_key ||
+           (visit->own != NULL && (old == visit->own || table_run->row.lacks_values)) ||
+           visit_others(visit, visit->own, AS_DELETE, err);
 }
 
 /* A route's first event may come after the source has renamed an excluded field. So the topic
@@ -309,7 +319,7 @@ bool table_run_visit(struct table_run *table_run, size_t record, table_run_step 
 
     table_run_read_input(table_run, &change, record);
     visit.input = table_run->topic;
-    ok = table_run->settings->route == NULL ? visit_table(&visit, visit.input, AS_IT_IS, err)
+    ok = table_run->settings->route == NULL ? visit_table(&visit, visit.input, AS_IT_IS, step, err)
                                             : visit_routes(&visit, err);
     change_deinit(&change);
     return ok;
