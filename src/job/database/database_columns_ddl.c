@@ -1,6 +1,7 @@
 /* Creates and alters the tables of output.table. */
 #include "job/database/database_columns.h"
 
+#include "base/failpoint.h"
 #include "base/log.h"
 #include "postgres/postgres_offset.h"
 #include "postgres/postgres_route.h"
@@ -192,7 +193,9 @@ static bool columns_create_for(const struct database_columns *columns, struct ta
     ok = database_columns_run(columns->postgres, target, statement, err) &&
          (!is_routed || postgres_route_put(columns->postgres, targets->config->job_name,
                                            target->name, target->value, err)) &&
-         postgres_run(columns->postgres, mem_text("COMMIT"), err);
+         failpoint("database-create-before-commit", err) &&
+         postgres_run(columns->postgres, mem_text("COMMIT"), err) &&
+         failpoint("database-create-after-commit", err);
     if (ok && is_routed) {
         routes_note_created(targets, target->name, target->value);
     }
