@@ -37,8 +37,8 @@ static void lists_add_value(struct lists *lists, const struct column *column, si
                 "%s = CASE substr(?%zu, %zu, 1) WHEN 'v' THEN ?%zu WHEN 'd' THEN (%s) ELSE %s END",
                 name, flags, at, at, default_expr, name);
     if (column->source == FROM_FIELD) {
-        strbuf_list(&lists->equal, " AND ", "(substr(?%zu, %zu, 1) = 'k' OR %s IS ?%zu)", flags, at,
-                    name, at);
+        strbuf_list(&lists->equal, " AND ", "(substr(?%zu, %zu, 1) IN ('k', 'u') OR %s IS ?%zu)",
+                    flags, at, name, at);
     } else if (column->source < FROM_KEY || column->source == FROM_DELETED) {
         strbuf_list(&lists->deleted, ", ", "%s = ?%zu", name, at);
     }
@@ -197,6 +197,7 @@ static void statement_move(struct buffer *text, const struct table_def *def,
 char *sqlite_statement_text(const struct sqlite_writer *writer, enum table_statement which)
 {
     const struct table_def *def = writer->def;
+    const struct column *deleted = def->parts[FROM_DELETED];
     const char *version = writer->settings->version;
     char *is_own_row = mem_print("?%zu", 2 * def->count + 2);
     struct version_guard guard = {.is_ledger = true,
@@ -228,6 +229,10 @@ char *sqlite_statement_text(const struct sqlite_writer *writer, enum table_state
         strbuf_add(&text, "SELECT %s, true", lists.sizes.at);
         statement_add_guard(&text, &lists, version_guard_for_write(&guard, "s"));
         strbuf_add(&text, " FROM %s AS t WHERE %s", def->name, lists.same_key.at);
+        if (deleted != NULL) { /* an unavailable mark needs an unmarked row */
+            strbuf_add(&text, " AND (substr(?%zu, %td, 1) <> 'u' OR %s IS NOT %s)", def->count + 1,
+                       deleted - def->columns + 1, deleted->sql_name, deleted_literal(deleted));
+        }
         break;
     case TABLE_MOVE:
         statement_move(&text, def, &lists, &guard);

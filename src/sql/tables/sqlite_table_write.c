@@ -126,7 +126,7 @@ static void writer_bind(const struct sqlite_writer *writer, sqlite3_stmt *statem
                                    [CELL_NULL] = 'v',
                                    [CELL_DEFAULT] = 'd',
                                    [CELL_KEPT] = 'k',
-                                   [CELL_UNAVAILABLE] = 'k'};
+                                   [CELL_UNAVAILABLE] = 'u'};
     const struct table_def *def = writer->def;
     int count = (int)def->count;
     int used = sqlite3_bind_parameter_count(statement);
@@ -312,7 +312,9 @@ static bool writer_write(const struct sqlite_writer *writer, struct row *row, st
 
         is_partial |= cell_keeps_old_value(&row->cells[i]) ||
                       (kind == CELL_ABSENT && def->columns[i].generation != GENERATED_STORED);
-        unavailable = kind == CELL_UNAVAILABLE ? &def->columns[i] : unavailable;
+        if (kind == CELL_UNAVAILABLE && def->columns[i].source != FROM_DELETED) {
+            unavailable = &def->columns[i];
+        }
     }
     needs_lookup = is_partial || expects_row || row_may_have_unchanged_toast(row, def);
     if (needs_lookup && !writer_find_row(writer, row, &is_there, err)) {
