@@ -7,6 +7,7 @@
 
 #include "base/clock.h"
 #include "base/strbuf.h"
+#include "formats/json_writer.h"
 
 #define BEGIN_READING                                                                              \
     "BEGIN READ ONLY; SET LOCAL extra_float_digits = 3; SET LOCAL jit = off; "                     \
@@ -50,22 +51,6 @@ bool postgres_lookup_any(struct postgres *postgres, const struct table_def *def,
 
 /* ---- the parameter ---- */
 
-/* Invalid UTF-8 stays, so that PostgreSQL refuses it as it would in a write. */
-static void lookup_put_value(struct buffer *json, size_t column, struct bytes text)
-{
-    strbuf_add(json, ",\"c%zu\":\"", column);
-    for (int64_t i = 0; i < text.size; i++) {
-        unsigned char byte = (unsigned char)text.at[i];
-
-        if (byte < ' ' || byte == '"' || byte == '\\') {
-            strbuf_add(json, "\\u%04x", (unsigned)byte);
-        } else {
-            buffer_put(json, &byte, 1);
-        }
-    }
-    strbuf_add(json, "\"");
-}
-
 /* The rows that weren't refused. `only`: the one column that gets its values; NULL = all do. */
 static struct buffer lookup_json(const struct lookup *lookup, const struct column *only)
 {
@@ -86,7 +71,9 @@ static struct buffer lookup_json(const struct lookup *lookup, const struct colum
         for (size_t c = 0; c < lookup->def->count; c++) {
             if (cells[c].want == LOOKUP_VALUE &&
                 (only == NULL || only == &lookup->def->columns[c])) {
-                lookup_put_value(&json, c, cells[c].text);
+                /* Invalid UTF-8 stays, so that PostgreSQL refuses it as it would in a write. */
+                strbuf_add(&json, ",\"c%zu\":", c);
+                (void)json_put_exact_string(&json, cells[c].text.at, (size_t)cells[c].text.size);
             }
         }
         strbuf_add(&json, "}");

@@ -6,6 +6,7 @@
 #include "base/strbuf.h"
 #include "base/text.h"
 #include "config/config.h"
+#include "formats/json_writer.h"
 
 #include <inttypes.h>
 #include <stdarg.h>
@@ -14,29 +15,15 @@
 
 void answer_print_json_text(FILE *out, const char *text)
 {
-    const char *valid_end = text;
+    struct buffer json = {0};
 
     if (text == NULL) {
         fputs("null", out);
         return;
     }
-    fputc('"', out);
-    for (; *text != '\0'; text++) {
-        if (text == valid_end) {
-            valid_end += text_valid(text, strlen(text));
-        }
-        if (text == valid_end) {
-            fputs("\ufffd", out); /* a byte that isn't UTF-8 */
-            valid_end++;
-        } else if (*text == '"' || *text == '\\') {
-            fprintf(out, "\\%c", *text);
-        } else if ((unsigned char)*text < ' ') {
-            fprintf(out, "\\u%04x", (unsigned)*text);
-        } else {
-            fputc(*text, out);
-        }
-    }
-    fputc('"', out);
+    json_put_string(&json, text, strlen(text));
+    fprintf(out, "%.*s", (int)json.size, json.at);
+    buffer_deinit(&json);
 }
 
 void answer_print_job(const struct config *config, bool json)

@@ -34,8 +34,8 @@ bool exclusion_check(struct field_map *map, const struct change *change,
 
 /* A format, for the names of a column and of its table. */
 #define EXCLUSION_WHOLE_ROWS                                                                       \
-    "output.table.exclude and include can't go with the column %s of the table %s, which gets "    \
-    "all fields: drop or rename that column"
+    "output.table.exclude, include and hash can't go with the column %s of the table %s, which "   \
+    "gets all fields: drop or rename that column"
 
 /* The name of a column `before` or `after` whose field may be another tool's image of a row, with
  * its excluded fields; NULL = there is none. */

@@ -9,6 +9,18 @@
 
 /* ---- values ---- */
 
+bool hashing_reaches(const struct field_map *map, const char *name)
+{
+    const size_t size = strlen(name);
+    bool reaches = false;
+
+    for (size_t i = map == NULL ? 0 : map->cut_count; map != NULL && i < map->paths.count; i++) {
+        reaches |= strncasecmp(map->paths.items[i], name, size) == 0 &&
+                   strchr(".", map->paths.items[i][size]) != NULL;
+    }
+    return reaches;
+}
+
 static struct bytes hashing_run(struct field_map *map, struct bytes text,
                                 const struct change_part *part, struct records *records)
 {

@@ -278,6 +278,13 @@ def test_replaced_sql_never_works_and_keeps_no_sound_standby_from_the_job(machin
     old.stop()
 
 
+def test_another_secret_is_another_definition(machines):
+    old, new = (machines.new(**{"output.table.hash.secret": secret}) for secret in ("one", "two"))
+    machines.deliver(old)
+    machines.deliver(new)
+    refused(old, 78, "another output.table.hash.secret.")
+
+
 def test_a_rollback_needs_the_printed_revision_also_after_a_command_of_the_tool(machines):
     old = machines.deliver(machines.new())
     new = machines.deliver(machines.with_sql(marking("new")))

@@ -5,10 +5,7 @@
 #include "config/config_list.h"
 #include "table/change/change.h"
 #include "table/def/soft_delete.h"
-#include "table/row/field_map.h"
-#include "table/row/row.h"
-
-#include <strings.h>
+#include "table/row/hashing.h"
 
 /* ---- the columns ---- */
 
@@ -47,20 +44,6 @@ static bool facts_leave_unmapped(const struct comparison_facts *facts, const cha
     return is_unmapped;
 }
 
-/* output.table.hash names the column, or a part of it. As in the job, case doesn't matter. */
-static bool facts_hash(const struct comparison_facts *facts, const char *name)
-{
-    const struct field_map *map = facts->defs[IN_COPY]->map;
-    const size_t size = strlen(name);
-    bool hashes = false;
-
-    for (size_t i = map == NULL ? 0 : map->cut_count; map != NULL && i < map->paths.count; i++) {
-        hashes |= strncasecmp(map->paths.items[i], name, size) == 0 &&
-                  strchr(".", map->paths.items[i][size]) != NULL;
-    }
-    return hashes;
-}
-
 /* Why no event brings the column's values; NULL = they do, as far as is known. */
 static const char *comparison_why_unsent(const struct comparison *comparison, const char *name)
 {
@@ -79,7 +62,7 @@ static const char *comparison_why_unsent(const struct comparison *comparison, co
     if (is_excluded || facts_leave_unmapped(facts, name)) {
         return EXCLUDED;
     }
-    if (facts_hash(facts, name)) {
+    if (hashing_reaches(facts->defs[IN_COPY]->map, name)) {
         return HASHED;
     }
     if (field == NULL) {
@@ -312,7 +295,7 @@ void comparison_init(struct comparison *comparison, const struct comparison_fact
         const char *why = comparison_why_unsent(comparison, facts->source_table->key.items[i]);
 
         comparison->has_masked_key |= why != NULL;
-        comparison->has_hashed_key |= facts_hash(facts, facts->source_table->key.items[i]);
+        comparison->has_hashed_key |= hashing_reaches(copy->map, facts->source_table->key.items[i]);
     }
     comparison_choose_key(comparison);
     /* Without a key, the job finds a row by the texts of all its columns. */
