@@ -10,6 +10,7 @@
 
 #include <ctype.h>
 #include <string.h>
+#include <unistd.h>
 
 struct strlist config_mapping_entries(const char *list)
 {
@@ -92,9 +93,11 @@ static bool check_entries(const struct config *config, const char *name, const c
             why = is_rename ? "must have FIELD:COLUMN, with commas between" : "has an empty entry";
         } else if (strlist_has(&earlier, entry)) {
             why = "names a field twice";
-        } else if (list == config->table.hash && strchr(entry, '.') != NULL &&
-                   strncmp(entry, "$.", 2) != 0) {
-            why = "takes FIELD or a path like $.user.email. Each entry holds for all tables";
+        } else if (list == config->table.hash &&
+                   ((strchr(entry, '.') != NULL && strncmp(entry, "$.", 2) != 0) ||
+                    entry_fault(entry, true) != NULL)) {
+            why = "takes FIELD or a path like $.user.email, and no patterns. Each entry holds for "
+                  "all tables";
         } else {
             why = entry_fault(entry, list == config->table.exclude || list == config->table.hash);
         }
@@ -266,6 +269,14 @@ bool config_mapping_check(const struct config *config, struct err *err)
             "%s: output.table.hash needs a secret, or anybody could try values out. Put "
             "a random text into a file, and set: output.table.hash.secret = ${file:PATH}",
             config_row_origin(config, "output.table.hash"));
+    }
+    if (table->hash_secret != NULL &&
+        (access(table->hash_secret, F_OK) == 0 || strncmp(table->hash_secret, "file:", 5) == 0 ||
+         strncmp(table->hash_secret, "env:", 4) == 0)) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "%s: output.table.hash.secret names the secret's place, and anybody could "
+                       "guess that name. Write ${file:PATH} or ${env:NAME}",
+                       config_row_origin(config, "output.table.hash.secret"));
     }
     return check_deletes(config, err) && check_types(config, err) &&
            check_entries(config, "output.table.rename", table->rename, err) &&

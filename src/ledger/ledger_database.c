@@ -93,6 +93,17 @@ bool ledger_database_go_back(struct ledger *ledger, int64_t after_batch, struct 
                       after_batch);
 }
 
+bool ledger_database_count_retried(struct ledger *ledger, int64_t after_batch, int64_t written,
+                                   int64_t *count_out, struct err *err)
+{
+    return ledger_ask(
+        ledger, count_out, err,
+        "SELECT count(*) FROM (SELECT batch, retry FROM oncesink_set_aside "
+        "WHERE error_topic = '' UNION ALL SELECT batch, retry FROM oncesink_refused_row) "
+        "WHERE batch <= ?1 AND retry > ?1 AND retry <= ?2",
+        after_batch, written);
+}
+
 bool ledger_database_retried(struct ledger *ledger, int64_t after_batch, char **text_out,
                              struct err *err)
 {

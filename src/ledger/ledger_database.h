@@ -48,6 +48,11 @@ MUST_CHECK bool ledger_database_catch_up(struct ledger *ledger, const struct led
 MUST_CHECK bool ledger_database_go_back(struct ledger *ledger, int64_t after_batch,
                                         struct err *err);
 
+/* Counts the records and rows that ledger_database_go_back lets the job retry again, and whose
+ * retry the database has already, up to the batch `written`. */
+MUST_CHECK bool ledger_database_count_retried(struct ledger *ledger, int64_t after_batch,
+                                              int64_t written, int64_t *count_out, struct err *err);
+
 /* Finds records that were set aside up to that batch, and retried after it. The text has an option
  * --record for each of their error topics. The caller frees it; NULL = there are none. */
 MUST_CHECK bool ledger_database_retried(struct ledger *ledger, int64_t after_batch, char **text_out,

@@ -74,6 +74,10 @@ static void a_key_without_fields_waits_for_its_own_entry(void **state)
     PLAY("(id TEXT PRIMARY KEY, a)", HASH("id, kafka_key"),
          .records = {"1 {'id':1}", "2 {'id':2}", "2 -"}, .rows = OF_1 "|NULL");
     PLAY("(a)", HASH("a"), .records = {"1 {'a':1}"}, .rows = OF_1);
+    PLAY("(kafka_key, a)", HASH("a"), .records = {"'1' {'a':'1'}"}, .rows = "",
+         .refused = "output.table.hash = a, kafka_key");
+    PLAY("(kafka_key, a)", HASH("a, kafka_key"), .records = {"'1' {'a':'1'}"},
+         .rows = OF_1 "|" OF_1);
 }
 
 static void a_clear_value_has_no_other_way_into_the_table(void **state)
@@ -83,6 +87,14 @@ static void a_clear_value_has_no_other_way_into_the_table(void **state)
          .refused = "leads into invalid JSON");
     PLAY("(e)", HASH("$.after.e"), .records = {"- " INSERT("{'e':1}")}, .rows = "",
          .refused = "output.table.hash has after.e");
+    PLAY("(a_b)", HASH("a_b"), .settings.names = TABLE_NAMES_SNAKE, .records = {"- {'aB':1}"},
+         .rows = "", .refused = "has a_b, but the topic");
+    PLAY("(b)", HASH("b"), SET(rename, "a:b"), .records = {"- {'a':1}"}, .rows = "",
+         .refused = "has b, but the topic");
+    PLAY("(e, kafka_headers)", HASH("e"), .settings.headers = TABLE_HEADERS_STORE,
+         .records = {"- {'e':1} E=1"}, .rows = OF_1 "|'{'E':" OF_1 "}'");
+    PLAY("(u)", HASH("$.u.e # pii"), .records = {"- {'u':{'e':1}}"}, .rows = "",
+         .refused = "write: $.u.e");
     PLAY("(kafka_key, a)", HASH("e"), .records = {"[{'e':1}] {'a':1}"}, .rows = "",
          .refused = "is in the keys");
     PLAY("(a, e, x)", HASH("e"), .is_one_by_one = true,

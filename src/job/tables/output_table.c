@@ -81,7 +81,7 @@ bool table_run_make_row(struct table_run *table_run, struct change *change, size
     };
 
     return row_make(&table_run->row, topic->target->def, &source, change) &&
-           (topic->target->route == NULL || !table_run->row.lacks_values ||
+           (table_run->settings->route == NULL || !table_run->row.lacks_values ||
             row_check_old_values(&table_run->row, topic->target->def, table_run->settings, change));
 }
 

@@ -113,7 +113,10 @@ static bool visit_table(struct visit *visit, struct topic_target *table, enum vi
                         table_run_step *step, struct err *err)
 {
     struct change *change = visit->change;
+    struct input_record *record = &visit->table_run->run->records->items[visit->record];
+    const struct input_record whole = *record;
     const struct change_part none = {.text.size = -1};
+    bool ok;
 
     if (table == NULL || (visit->is_used && visit_is_aside(visit))) {
         return true;
@@ -132,7 +135,12 @@ static bool visit_table(struct visit *visit, struct topic_target *table, enum vi
         change->before = change->before.json != NULL ? change->before : change->row;
         change->row = none;
     }
-    return step(visit->table_run, change, visit->record, visit->arg, err);
+    ok = step(visit->table_run, change, visit->record, visit->arg, err);
+    if (table != visit->input) { /* the next table may take what this one excludes */
+        record->value = whole.value;
+        record->schema = whole.schema;
+    }
+    return ok;
 }
 
 static bool table_takes_deletes(const struct topic_target *table,
@@ -155,6 +163,47 @@ static bool visit_others(struct visit *visit, const struct topic_target *spared,
              visit_table(visit, table, form, visit->step, err);
     }
     return ok;
+}
+
+/* False: the table can't have the tombstone's key. PostgreSQL would tell that only later. */
+static bool table_run_probe(struct table_run *table_run, struct change *change, size_t record,
+                            void *, struct err *)
+{
+    enum { UUID_DIGITS = 32 };
+    const struct table_def *def = table_run->topic->target->def;
+    const struct row *row = &table_run->row;
+    bool fits = table_run_make_row(table_run, change, record, false);
+
+    for (size_t i = 0; fits && !def->dialect->is_ledger && row->op != ROW_SKIP &&
+                       row->key != NULL && i < row->key->count;
+         i++) {
+        const enum column_kind kind = def->columns[row->key->columns[i]].kind;
+        const struct cell *cell = &row->cells[row->key->columns[i]];
+
+        fits = !cell_has_value(cell) ||
+               ((kind != COLUMN_INTEGER || rows_looks_like_number(cell->text)) &&
+                (kind != COLUMN_UUID || cell->text.size >= UUID_DIGITS));
+    }
+    return fits;
+}
+
+/* Each type may have keys of another form. So a tombstone passes the tables that can't have its
+ * key, unless none can. */
+static bool visit_tombstone(struct visit *visit, struct err *err)
+{
+    bool is_taken = visit->own != NULL;
+    bool ok = true;
+
+    for (size_t i = 0; ok && i < visit->input->table_count && !visit_is_aside(visit); i++) {
+        struct topic_target *table = visit->input->tables[i];
+
+        if (table != visit->own && table_takes_deletes(table, visit->table_run->settings) &&
+            visit_table(visit, table, AS_IT_IS, table_run_probe, err)) {
+            is_taken = true;
+            ok = visit_table(visit, table, AS_IT_IS, visit->step, err);
+        }
+    }
+    return ok && (is_taken || visit_others(visit, NULL, AS_IT_IS, err));
 }
 
 /* The record has no table, and table_run->row has the reason. */
@@ -187,7 +236,8 @@ static bool visit_delete(struct visit *visit, enum route_verdict verdict, struct
 {
     const struct table_settings *settings = visit->table_run->settings;
     const struct change *change = visit->change;
-    const bool is_by_before = change->op != CHANGE_TOMBSTONE && change->op != CHANGE_TRUNCATE &&
+    const bool is_tombstone = change->op == CHANGE_TOMBSTONE;
+    const bool is_by_before = !is_tombstone && change->op != CHANGE_TRUNCATE &&
                               change_part_is_null(&change->key) && settings->key != TABLE_KEY_VALUE;
     bool has_history = settings->key == TABLE_KEY_NONE;
     bool has_keyed = false;
@@ -201,8 +251,11 @@ static bool visit_delete(struct visit *visit, enum route_verdict verdict, struct
     if (visit->own == NULL && (is_by_before || (has_history && !has_keyed))) {
         return visit_none(visit, verdict, err);
     }
-    return visit_table(visit, visit->own, AS_IT_IS, visit->step, err) &&
-           (is_by_before || visit_others(visit, visit->own, AS_IT_IS, err));
+    if (!visit_table(visit, visit->own, AS_IT_IS, visit->step, err)) {
+        return false;
+    }
+    return is_tombstone ? visit_tombstone(visit, err)
+                        : is_by_before || visit_others(visit, visit->own, AS_IT_IS, err);
 }
 
 /* True: the key of this row may be in another table. An insert's can't, unless it is the second
@@ -243,7 +296,8 @@ static bool visit_write(struct visit *visit, enum route_verdict verdict, struct 
     const bool may_leave =
         settings->key != TABLE_KEY_NONE && change_may_leave_table(change, settings);
     const bool has_key = !change_part_is_null(&change->key) || settings->key == TABLE_KEY_VALUE;
-    const bool has_old = may_leave && change->before.json != NULL && settings->route[0] == '$';
+    const bool has_old =
+        may_leave && !has_key && change->before.json != NULL && settings->route[0] == '$';
     struct topic_target *old = NULL;
 
     if (has_old) {
@@ -253,15 +307,14 @@ static bool visit_write(struct visit *visit, enum route_verdict verdict, struct 
     if (visit->own == NULL && !visit_none(visit, verdict, err)) {
         return false;
     }
-    if (has_old && !has_key && old != visit->own) {
+    if (has_old && old != visit->own) {
         return visit_move(visit, old, err);
     }
     if (!visit_table(visit, visit->own, AS_IT_IS, visit->step, err)) {
         return false;
     }
     /* A row that lacks large values has its old row in its own table, or else is refused. */
-    return !may_leave || !has_key ||
-           (visit->own != NULL && (old == visit->own || table_run->row.lacks_values)) ||
+    return !may_leave || !has_key || (visit->own != NULL && table_run->row.lacks_values) ||
            visit_others(visit, visit->own, AS_DELETE, err);
 }
 

@@ -282,6 +282,25 @@ bool mapping_cuts(const struct mapping_scope *scope, const char *list, const cha
     return is_cut;
 }
 
+/* output.table.hash ignores case. So an entry is misspelt only if it names the field's column. */
+static char *mapping_misspelt_hash(const struct mapping_scope *scope, const char *field)
+{
+    struct strlist entries = mapping_fields(scope, scope->config->table.hash);
+    char *column = mapping_column(scope, field);
+    bool is_hidden = mapping_excludes(scope, field);
+    const char *meant = NULL;
+    char *found;
+
+    for (size_t i = 0; i < entries.count; i++) {
+        is_hidden |= strcasecmp(entries.items[i], field) == 0;
+        meant = strcasecmp(entries.items[i], column) == 0 ? entries.items[i] : meant;
+    }
+    found = meant == NULL || is_hidden ? NULL : mem_text(meant);
+    free(column);
+    strlist_deinit(&entries);
+    return found;
+}
+
 char *mapping_misspelt(const struct mapping_scope *scope, const char *field)
 {
     const struct table_settings *settings = &scope->config->table;
@@ -290,7 +309,7 @@ char *mapping_misspelt(const struct mapping_scope *scope, const char *field)
     const struct mapping_scope own = {
         .config = scope->config, .topic = scope->topic, .route = scope->route};
     char *spelled = config_mapping_name(settings->names, field);
-    char *found = NULL;
+    char *found = settings->hash == NULL ? NULL : mapping_misspelt_hash(scope, field);
 
     for (size_t l = 0; l < COUNT(lists); l++) {
         struct strlist entries = list_entries(&own, lists[l]);

@@ -123,6 +123,22 @@ static bool cutting_excludes(struct cutting *cutting, enum place place)
 
 /* ---- the walk ---- */
 
+struct bytes cutting_plain_key(const struct change_part *key, struct records *records)
+{
+    struct bytes text = key->text;
+    yyjson_doc *doc;
+
+    if (key->json != NULL) {
+        return yyjson_is_raw(key->json) ? change_json_text(key->json) : (struct bytes){.size = -1};
+    }
+    doc = text.size > 0 && text.at[0] == '"' && !key->is_string ? change_json_read(text) : NULL;
+    if (doc != NULL) {
+        text = records_copy(records, change_json_text(yyjson_doc_get_root(doc)));
+    }
+    yyjson_doc_free(doc);
+    return text;
+}
+
 /* Skips a byte order mark, as change_read does. Each text that gives a row must be readable. */
 static yyjson_doc *cutting_read(const char *text, size_t size)
 {

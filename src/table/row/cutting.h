@@ -24,7 +24,7 @@ struct cutting {
     bool is_withholding; /* whole fields go, too, and so does a path that begins below the row */
     bool is_key;
     bool is_event;
-    struct bytes key; /* of the record; null = it isn't looked for */
+    struct bytes key; /* of cutting_plain_key; null = it isn't looked for */
 
     struct buffer out, path;
     int depth;
@@ -33,6 +33,9 @@ struct cutting {
     bool has_cut_key;   /* an excluded value equals `key` */
     bool is_unreadable; /* a place that may have an excluded field is no JSON */
 };
+
+/* The text of a key without fields, without JSON's quotes; null = it has fields, or is null. */
+struct bytes cutting_plain_key(const struct change_part *key, struct records *records);
 
 /* JSON may be encoded as a string again and again, as in Debezium's jsonb, and may be cut short. */
 bool text_may_have_fields(const char *text);

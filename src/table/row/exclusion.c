@@ -14,12 +14,13 @@
 bool exclusion_cut(struct field_map *map, struct change *change, struct records *records,
                    struct input_record *record)
 {
-    struct cutting cutting = {.map = map, .is_event = change->event != NULL, .key = record->key};
+    struct cutting cutting = {.map = map, .is_event = change->event != NULL};
     struct bytes value;
 
     if (!cutting_enters(map, change->row.json) && !cutting_enters(map, change->before.json)) {
         return false;
     }
+    cutting.key = cutting_plain_key(&change->key, records);
     value = cutting_run(&cutting, change_value(change), &change->row, records);
     if (cutting.cuts > 0) {
         record->value = value;
@@ -171,7 +172,7 @@ struct input_record exclusion_withhold(struct field_map *map, const struct chang
                             .hashed = CUTTING_DROPS,
                             .is_withholding = true,
                             .is_event = change->event != NULL,
-                            .key = kept.key};
+                            .key = cutting_plain_key(&change->key, records)};
     struct bytes own;
     const enum withheld was = exclusion_withheld(kept.headers, &own);
     bool is_exact;

@@ -128,11 +128,15 @@ static bool path_check_spelling(struct field_map *map, const char *setting, cons
         is_missed = is_missed && row_exposes(map, row, meant.items[i]);
     }
     if (is_missed) {
+        const char *right = inside != meant.items[0] ? inside : entry;
+        const bool needs_root =
+            strcmp(setting, "hash") == 0 && right[0] != '$' && right[strcspn(right, ".,")] == '.';
+
         err_set(err, ERR_DECISION, 0,
                 "output.table.%s has %.200s, which misses its field in the topic '%s'. An "
                 "entry begins at the row, and has no index, quotes or comment. In its place, "
-                "write: %.200s",
-                setting, path, map->scope.topic, inside != meant.items[0] ? inside : entry);
+                "write: %s%.200s",
+                setting, path, map->scope.topic, needs_root ? "$." : "", right);
     }
     strlist_deinit(&meant);
     free(entry);
@@ -520,7 +524,8 @@ bool exclusion_check_renames(struct field_map *map, const struct change *change,
 bool exclusion_check_relative(struct field_map *map, const struct source_table *source,
                               const char *other, const char *relation, struct row *row)
 {
-    const struct mapping_scope scope = {.config = map->config, .topic = other};
+    const struct mapping_scope scope = {
+        .config = map->config, .topic = other, .route = map->scope.route};
     struct strlist paths = mapping_paths(&scope, map->config->table.exclude);
     bool ok = true;
 

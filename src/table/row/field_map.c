@@ -493,8 +493,8 @@ static bool field_map_check_names(struct field_map *map, yyjson_val *object, str
         if (field->misspelt != NULL && yyjson_obj_get(object, field->misspelt) == NULL) {
             return err_set(
                 err, ERR_DECISION, 0,
-                "output.table.rename, exclude, include or key.fields has %.100s, but the topic "
-                "'%s' has the field %.100s. Spell the entry as topic and records do",
+                "output.table.rename, exclude, include, hash or key.fields has %.100s, but the "
+                "topic '%s' has the field %.100s. Spell the entry as topic and records do",
                 field->misspelt, map->scope.topic, field->name);
         }
         /* With --append, kafka_raw keeps the record of a displaced field. */

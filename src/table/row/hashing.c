@@ -29,6 +29,25 @@ static struct bytes hashing_run(struct field_map *map, struct bytes text,
     return cutting_run(&cutting, text, part, records);
 }
 
+static bool hashing_names_header(const struct field_map *map, struct bytes name)
+{
+    for (size_t i = map->cut_count; i < map->paths.count; i++) {
+        if (strlen(map->paths.items[i]) == (size_t)name.size &&
+            strncasecmp(map->paths.items[i], name.at, (size_t)name.size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static struct bytes hashing_run_text(const struct field_map *map, struct bytes text,
+                                     struct records *records)
+{
+    const struct hmac hmac = hmac_of(map->config->table.hash_secret, text.at, (size_t)text.size);
+
+    return records_copy(records, (struct bytes){hmac.hex, sizeof(hmac.hex) - 1});
+}
+
 /* A change of a key has the other key in a header, with or without Connect's envelope. */
 static struct bytes hashing_run_headers(struct field_map *map, const struct input_record *record,
                                         struct records *records)
@@ -39,11 +58,13 @@ static struct bytes hashing_run_headers(struct field_map *map, const struct inpu
     struct bytes name;
     struct bytes value;
 
-    if (keys[0].size <= 0 && keys[1].size <= 0) {
+    if (rest.size <= 0) {
         return rest;
     }
     while (rest.size > 0 && packed_headers_take(&rest, &name, &value)) {
-        if (value.size > 0 && (value.at == keys[0].at || value.at == keys[1].at)) {
+        if (value.size >= 0 && hashing_names_header(map, name)) {
+            value = hashing_run_text(map, value, records);
+        } else if (value.size > 0 && (value.at == keys[0].at || value.at == keys[1].at)) {
             const struct bytes text = records_copy(records, value); /* with its zero byte */
             const bool has_envelope = strncmp(text.at, "{\"schema\":", strlen("{\"schema\":")) == 0;
 
@@ -58,26 +79,17 @@ static struct bytes hashing_run_headers(struct field_map *map, const struct inpu
     return value;
 }
 
-/* The text of a key without fields; null = it has fields, or is null. */
-static struct bytes key_plain_text(const struct change_part *key)
-{
-    if (yyjson_is_obj(key->json)) {
-        return (struct bytes){.size = -1};
-    }
-    return yyjson_is_raw(key->json) ? change_json_text(key->json) : key->text;
-}
-
 bool hashing_apply(struct field_map *map, struct change *change, struct records *records,
                    struct input_record *record)
 {
-    const struct bytes plain_key = key_plain_text(&change->key);
     struct cutting cutting = {
-        .map = map, .hashed = CUTTING_HASHES, .is_event = change->event != NULL, .key = plain_key};
+        .map = map, .hashed = CUTTING_HASHES, .is_event = change->event != NULL};
 
     if (map->config->table.hash == NULL || record->is_hashed) {
         return false;
     }
     record->is_hashed = true;
+    cutting.key = cutting_plain_key(&change->key, records);
     if (change->row.json != NULL || change->before.json != NULL) {
         const struct bytes value =
             cutting_run(&cutting, change_value(change), &change->row, records);
@@ -89,11 +101,8 @@ bool hashing_apply(struct field_map *map, struct change *change, struct records 
     }
     if (yyjson_is_obj(change->key.json)) {
         record->key = hashing_run(map, record->key, &change->key, records);
-    } else if (map->hashes_key && plain_key.size >= 0) {
-        const struct hmac hmac =
-            hmac_of(map->config->table.hash_secret, plain_key.at, (size_t)plain_key.size);
-
-        record->key = records_copy(records, (struct bytes){hmac.hex, sizeof(hmac.hex) - 1});
+    } else if (map->hashes_key && cutting.key.size >= 0) {
+        record->key = hashing_run_text(map, cutting.key, records);
     } else {
         record->key_needs_hash = cutting.has_cut_key;
     }
@@ -101,11 +110,16 @@ bool hashing_apply(struct field_map *map, struct change *change, struct records 
     return true;
 }
 
+static bool key_is_plain(const struct change_part *key)
+{
+    return key->json != NULL ? yyjson_is_raw(key->json) : key->text.size >= 0;
+}
+
 bool hashing_check_key(const struct field_map *map, const struct change *change, struct row *row)
 {
     const char *list = map->config->table.hash;
 
-    if (list == NULL || map->hashes_key || key_plain_text(&change->key).size < 0 ||
+    if (list == NULL || map->hashes_key || !key_is_plain(&change->key) ||
         !(map->has_hashed_key || (change->record->key_needs_hash && field_map_takes_key(map)))) {
         return true;
     }
@@ -195,7 +209,7 @@ void hashing_retype(const struct field_map *map, struct change *change, struct h
         return;
     }
     hashed_types_deinit(types);
-    if (map->hashes_key && key_plain_text(&change->key).size >= 0) {
+    if (map->hashes_key && key_is_plain(&change->key)) {
         change->key.type = NULL;
         change->key.is_string = true;
     }

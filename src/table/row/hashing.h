@@ -2,8 +2,8 @@
  *
  *     change_read ─► hashing_apply, once for each record ─► change_read ─► hashing_retype
  *
- * The record itself is rewritten: its key, its row images, and the keys in Debezium's headers. So
- * no later step sees a clear value, and a delete finds its row. A record that is set aside loses
+ * The record itself is rewritten: its key, its row images, and its headers, with Debezium's keys.
+ * So no later step sees a clear value, and a delete finds its row. A record that is set aside loses
  * these fields (exclusion.h). Main thread. */
 #ifndef HASHING_H
 #define HASHING_H

@@ -257,7 +257,14 @@ static enum route_verdict routes_find_new(struct targets *targets, struct topic_
     const char *fault = routes_judge_new(targets, topic->topic, value, name);
 
     if (fault == NULL && may_add) {
+        char *table = targets_name_table(targets, topic->topic, name);
+
         routes_add(targets, topic, value, name, CLAIM_OPEN);
+        /* Its key depends on whether several topics fill it. */
+        for (size_t i = 0; i < targets->unrouted->topics.count; i++) {
+            routes_add_created(targets, targets->unrouted->fillers[i], table, value);
+        }
+        free(table);
     } else {
         row_refuse_route(why, value, fault != NULL ? fault : "has no table", LIST_IT);
     }

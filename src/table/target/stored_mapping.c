@@ -92,10 +92,14 @@ char *stored_mapping_write(const struct config *config, const char *stored)
 {
     const struct table_settings *settings = &config->table;
     const enum table_names_setting names = stored_mapping_names(stored);
+    const char *secret = strstr(stored, STORED_SECRET);
     struct buffer text = {0};
 
     for (int place = 1; stored_row(place) != NULL; place++) {
         stored_add_row(&text, config, stored_row(place));
+    }
+    if (secret != NULL && settings->hash == NULL) { /* the tables keep their hashes */
+        strbuf_add(&text, "%.*s\n", (int)strcspn(secret, "\n"), secret);
     }
     if (config_has_string_keys(config)) {
         strbuf_add(&text, STORED_STRING_KEYS); /* earlier releases have stored no other format */

@@ -11,6 +11,8 @@
 #include "table/def/soft_delete.h"
 #include "table/target/routes.h"
 
+#include <ctype.h>
+
 struct moves {
     const struct table_catalog *catalog;
     const struct config *old, *now;
@@ -230,23 +232,63 @@ static bool moves_check_keys(const struct moves *moves, struct err *err)
     return ok;
 }
 
-/* True: the list has a field of the table's keys that `other` lacks. */
-static bool moves_hash_key(const struct moves *moves, const char *list, const char *other)
+/* True: the path begins with that name, whatever their case and their underscores. */
+static bool path_begins_alike(const char *path, const char *name)
+{
+    for (;; path++, name++) {
+        path += strspn(path, "_");
+        name += strspn(name, "_");
+        if (*name == '\0' || tolower((unsigned char)*path) != tolower((unsigned char)*name)) {
+            return *name == '\0' && (*path == '\0' || *path == '.');
+        }
+    }
+}
+
+/* *has_out: some row has the hash's entry in this column of a key. kafka_key has a key whole. */
+static bool moves_key_has(const struct moves *moves, const struct column *column, const char *entry,
+                          bool *has_out, struct err *err)
+{
+    char *field = moves_find_field(moves, moves->now, moves->now, column);
+    const bool is_named = path_begins_alike(entry, field != NULL ? field : column->name) ||
+                          strcmp(entry, "kafka_key") == 0;
+    char *pattern = mem_print("%%\"%.*s\"%%", (int)strcspn(entry, "."), entry);
+    char *quoted = strbuf_quote(pattern, '\'');
+    struct column probe = *column;
+    bool ok;
+
+    probe.sql_name = mem_print("nullif(lower(CAST(%s AS text)) LIKE lower(%s), false)",
+                               column->sql_name, quoted);
+    ok = (!is_named && column->source != FROM_KEY) ||
+         moves->catalog->has_values(moves->catalog->arg, moves->def, is_named ? NULL : &probe,
+                                    has_out, err);
+    free(probe.sql_name);
+    free(quoted);
+    free(pattern);
+    free(field);
+    return ok;
+}
+
+/* Sets *has_out if stored keys have an entry of the list that `other` lacks. */
+static bool moves_keys_have(const struct moves *moves, const char *list, const char *other,
+                            bool *has_out, struct err *err)
 {
     const struct mapping_scope scope = moves_scope(moves, moves->now);
-    struct strlist fields = mapping_fields(&scope, list);
-    bool is_key = false;
+    const struct table_def *def = moves->def;
+    struct strlist entries = mapping_fields(&scope, list);
+    bool ok = true;
 
-    for (size_t i = 0; i < fields.count; i++) {
-        const struct column *column = moves_column_of(moves, moves->now, fields.items[i]);
+    for (size_t i = 0; i < entries.count; i++) {
+        const bool is_spared = mapping_lists(&scope, other, entries.items[i]) ||
+                               (strcmp(entries.items[i], "kafka_key") == 0 &&
+                                row_is_always_new(def, &moves->now->table));
 
-        is_key |= !mapping_lists(&scope, other, fields.items[i]) &&
-                  (strcmp(fields.items[i], "kafka_key") == 0
-                       ? !row_is_always_new(moves->def, &moves->now->table)
-                       : column != NULL && table_def_is_in_key(moves->def, column));
+        for (size_t c = 0; ok && !*has_out && !is_spared && c < def->count; c++) {
+            ok = !table_def_is_in_key(def, &def->columns[c]) ||
+                 moves_key_has(moves, &def->columns[c], entries.items[i], has_out, err);
+        }
     }
-    strlist_deinit(&fields);
-    return is_key;
+    strlist_deinit(&entries);
+    return ok;
 }
 
 /* Equal values must keep equal hashes, and a key must keep finding its row. */
@@ -255,12 +297,13 @@ static bool moves_check_hashes(const struct moves *moves, struct err *err)
     const char *old = moves->old->table.hash;
     const char *now = moves->now->table.hash;
     bool is_filled = false;
+    const bool ok =
+        moves->has_other_secret
+            ? moves->catalog->has_values(moves->catalog->arg, moves->def, NULL, &is_filled, err)
+            : moves_keys_have(moves, old, now, &is_filled, err) &&
+                  moves_keys_have(moves, now, old, &is_filled, err);
 
-    if (!moves->has_other_secret && !moves_hash_key(moves, old, now) &&
-        !moves_hash_key(moves, now, old)) {
-        return true;
-    }
-    return moves->catalog->has_values(moves->catalog->arg, moves->def, NULL, &is_filled, err) &&
+    return ok &&
            (!is_filled ||
             err_set(
                 err, ERR_SETTINGS, 0,
@@ -331,6 +374,16 @@ static bool moves_check_table(struct moves *moves, const struct target *old,
     return ok;
 }
 
+static bool moves_keep_table(const struct moves *moves, const struct target *old)
+{
+    bool is_kept = false;
+
+    for (size_t i = 0; i < moves->targets->count; i++) {
+        is_kept |= strcmp(moves->targets->items[i]->name, old->name) == 0;
+    }
+    return is_kept;
+}
+
 /* The table that the route had; `now` if it had none, or if other routes keep that one. */
 static const struct target *moves_find_old_route(const struct moves *moves,
                                                  const struct route *route)
@@ -339,11 +392,8 @@ static const struct target *moves_find_old_route(const struct moves *moves,
     const struct topic_target *old =
         moves->old->table.route == NULL ? topic : routes_peek(topic, route->value);
     const struct target *now = route->table->target;
-    bool is_kept = false;
+    const bool is_kept = old != NULL && moves_keep_table(moves, old->target);
 
-    for (size_t i = 0; old != NULL && i < moves->targets->count; i++) {
-        is_kept |= strcmp(moves->targets->items[i]->name, old->target->name) == 0;
-    }
     if (now->claim == CLAIM_LISTED && !now->was_created && old == NULL) {
         log_notice("the route '%s' of '%s' is new. Its table %s gets no records that the job has "
                    "read already",
@@ -355,15 +405,38 @@ static const struct target *moves_find_old_route(const struct moves *moves,
     return old == NULL || is_kept ? now : old->target;
 }
 
+/* No route has that table any more. One may get it back, so the secret must still be its own. */
+static bool moves_check_left_route(struct moves *moves, const struct route *route, struct err *err)
+{
+    const struct table_catalog *catalog = moves->catalog;
+    const char *name = route->table->target->name;
+    bool is_split = false;
+    bool ok = catalog->describe(catalog->arg, name, &moves->def, err);
+
+    moves->route = route->table->target->route;
+    if (!ok || moves->def == NULL) {
+        return ok;
+    }
+    ok = moves_check_hashes(moves, err) &&
+         (moves->now->table.route_others != ROUTE_OTHERS_CREATE ||
+          catalog->has_values(catalog->arg, moves->def, NULL, &is_split, err));
+    table_def_free(moves->def);
+    return ok && (!is_split ||
+                  err_set(err, ERR_SETTINGS, 0,
+                          "the route '%s' has filled %s, and would now leave these rows behind. "
+                          "Keep %s:%s in output.table.route.values",
+                          route->value, name, route->value, moves->route));
+}
+
 static bool moves_check_topic(struct moves *moves, const struct topic_target *topic,
                               struct err *err)
 {
+    const struct topic_target *old = targets_find_topic(moves->old_targets, topic->topic);
     bool ok = true;
 
     moves->topic = topic->topic;
     if (moves->targets->unrouted == NULL) {
-        return moves_check_table(moves, targets_find(moves->old_targets, topic->topic),
-                                 topic->target, err);
+        return moves_check_table(moves, old->target, topic->target, err);
     }
     for (size_t i = 0; ok && i < topic->route_count; i++) {
         const struct route *route = &topic->routes[i];
@@ -371,6 +444,14 @@ static bool moves_check_topic(struct moves *moves, const struct topic_target *to
         moves->route = route->table->target->route;
         ok =
             moves_check_table(moves, moves_find_old_route(moves, route), route->table->target, err);
+    }
+    for (size_t i = 0; ok && topic->target == moves->targets->unrouted && i < old->route_count;
+         i++) {
+        const struct route *route = &old->routes[i];
+
+        ok = routes_peek(topic, route->value) != NULL || route->table->target->route == NULL ||
+             moves_keep_table(moves, route->table->target) ||
+             moves_check_left_route(moves, route, err);
     }
     return ok;
 }
@@ -432,11 +513,11 @@ static bool stored_has_other_secret(const struct config *config, const char *sto
 
 /* The job knows a table that a value has named only by that name. */
 static bool stored_check_created(const struct targets *targets, const struct config *old,
-                                 const char *stored, struct err *err)
+                                 struct err *err)
 {
     return targets->created.count == 0 ||
            targets->config->table.route_others != ROUTE_OTHERS_CREATE ||
-           strstr(stored, "output.table.route.others = create\n") == NULL ||
+           old->table.route_others != ROUTE_OTHERS_CREATE ||
            strcmp(old->output_table, targets->config->output_table) == 0 ||
            err_set(err, ERR_SETTINGS, 0,
                    "the job has created tables for routes, such as %s, and their rows would stay "
@@ -460,6 +541,9 @@ bool stored_mapping_check_moves(const struct targets *targets, const char *store
                   .hash = stored_mapping_value(stored, "output.table.hash = "),
                   .route = stored_mapping_value(stored, "output.table.route = "),
                   .route_values = stored_mapping_value(stored, "output.table.route.values = "),
+                  .route_others = strstr(stored, "output.table.route.others = create\n") != NULL
+                                      ? ROUTE_OTHERS_CREATE
+                                      : ROUTE_OTHERS_BAD,
                   .deleted_column = stored_mapping_value(stored, "output.table.deleted.column = ")},
     };
 
@@ -478,7 +562,7 @@ bool stored_mapping_check_moves(const struct targets *targets, const char *store
                           .targets = targets,
                           .old_targets = old_targets};
     bool ok = stored_check_pasted(moves.now->table.exclude, stored, err) &&
-              stored_check_created(targets, &old, stored, err) &&
+              stored_check_created(targets, &old, err) &&
               stored_check_exclusion(moves.now, "output.table.hash", moves.now->table.hash, stored,
                                      err) &&
               stored_check_exclusion(moves.now, "output.table.exclude", moves.now->table.exclude,
@@ -486,6 +570,9 @@ bool stored_mapping_check_moves(const struct targets *targets, const char *store
               stored_check_exclusion(moves.now, "output.table.include", moves.now->table.include,
                                      stored, err);
 
+    for (size_t i = 0; old_targets->unrouted != NULL && i < targets->created.count; i += 2) {
+        routes_note_created(old_targets, targets->created.items[i], targets->created.items[i + 1]);
+    }
     for (size_t i = 0; ok && i < targets->topic_count; i++) {
         ok = moves_check_topic(&moves, targets->topics[i], err);
     }

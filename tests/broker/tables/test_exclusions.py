@@ -211,9 +211,9 @@ def test_a_dead_letter_lacks_the_default_of_an_excluded_field(new_case):
 def test_a_dead_letter_lacks_the_source_s_statement_and_a_key_that_equals_a_nested_value(new_case):
     job = Job(new_case, None, "ledger", **{"output.table.exclude": LISTS["exclude"]})
     job.feed(("1", event(1, "five") | {"source": {"connector": "mysql", "query": f"UPDATE t SET card = '{MARKER}'"}}),
-             (MARKER, {"cents": "five", "buyer": row(0, 0)["buyer"]}))
+             *((key, {"cents": "five", "buyer": row(0, 0)["buyer"]}) for key in (MARKER, f'"{MARKER}"')))
     job.case.until_end()
-    assert job.leaks() == set() and len(job.case.read("error")) == 2
+    assert job.leaks() == set() and len(job.case.read("error")) == 3
 
 
 def test_a_pasted_line_drops_no_nested_field_and_no_earlier_line(new_case):

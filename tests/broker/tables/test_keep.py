@@ -1,5 +1,6 @@
 """on.bad.record = keep: a job that fills only tables stores each bad record once, and has no dead-letter topic."""
 
+import json
 import re
 import subprocess
 
@@ -115,6 +116,7 @@ def test_a_rewind_repeats_the_retry_and_keeps_each_record_once(new_job, database
     command(job, "retry")
     job.feed((None, {"a": 2}))
     job.until_end()
+    assert json.loads(recover("rewind", job.service.file, "--to-batch", "2", "--json").text)["duplicated"] == 3     # 2 are retries
     for batch in "2", "1":
         assert "no dead-letter topic has: 2 " in command(job, "rewind", "--to-batch", batch).complaint
         job.until_end()

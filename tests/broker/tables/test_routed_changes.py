@@ -59,12 +59,13 @@ def truncate():
 
 
 class Copy:
-    def __init__(self, new_case, database, place, settings, tables=None, partitions=1):
+    def __init__(self, new_case, database, place, settings, tables=None, partitions=1, other_topic=False):
         self.database, self.place = database, place
         settings = {**ROUTED, "recovery.settle.ms": 200, **settings}
         if place != "ledger":
             settings |= {"output.database": database.address, **(POD if place == "shared" else {})}
-        self.case = new_case({"in": partitions}, sql=tables if place == "ledger" else None, **settings)
+        topics = {"in": partitions} | ({"other": 1} if other_topic else {})
+        self.case = new_case(topics, sql=tables if place == "ledger" else None, **settings)
         if tables and place == "ledger":
             assert self.case.service.run("--init") == 0
         elif tables:
@@ -77,9 +78,9 @@ class Copy:
         else:
             self.database.run(text)
 
-    def feed(self, *records, partition=0):
+    def feed(self, *records, partition=0, topic="in"):
         self.case.topics("produce", records=[
-            {"topic": f"{self.case.name}-in", "partition": partition, "key": encoded(key), "value": encoded(value),
+            {"topic": f"{self.case.name}-{topic}", "partition": partition, "key": encoded(key), "value": encoded(value),
              "headers": headers} for key, value, *headers in records])
 
     def copy(self, *records, partition=0):
@@ -174,6 +175,28 @@ def test_where_deletes_are_ignored_no_row_takes_a_large_value_from_its_earlier_s
     job = new_routed(LISTED | ASIDE | {"output.table.deletes": "ignore"})
     job.copy(event("c", 1, "a", "outdated"), event("u", 1, "b", LARGE), event("u", 1, "a", UNAVAILABLE))
     assert ["may be outdated" in reason for reason in job.reasons()] == [True]
+
+
+def test_a_filter_brings_no_outdated_large_value_back(new_routed):
+    job = new_routed(LISTED | ASIDE | MARK | {"output.table": "t_all"})
+    job.copy(event("c", 1, "a", "outdated"), event("u", 1, "x", LARGE), event("u", 1, "a", UNAVAILABLE))
+    assert job.rows(where="NOT kafka_deleted") == [] and len(job.reasons()) == 1
+
+
+def test_an_exclusion_of_one_table_takes_nothing_from_another(new_routed):
+    body = '{"ip":1,"x":2}'
+    job = new_routed(LISTED | {"output.table.exclude": "t_b.$.body.ip"})
+    job.copy(event("c", 1, "b", body))
+    job.copy(event("u", 2, "a", body))      # reaches t_b, and then runs again for its missing table
+    assert job.rows() == [("a", 2, body), ("b", 1, '{"x":2}')]
+
+
+def test_a_table_that_one_topic_creates_keeps_the_keys_of_all_topics_apart(new_routed):
+    job = new_routed(CREATED, other_topic=True)
+    job.copy(event("c", 1, "a", "first"))
+    job.feed(event("c", 1, "a", "second"), topic="other")
+    job.copy()
+    assert job.rows() == [("a", 1, "first"), ("a", 1, "second")]
 
 
 def test_flattened_events_move_and_delete_their_rows(new_routed):

@@ -162,6 +162,18 @@ def test_a_key_may_have_several_types_and_its_tombstone_reaches_them_all(line):
     assert line.tables("kafka_key") == {"a": ["2"], "b": ["2"]}
 
 
+@pytest.mark.parametrize("keys", [({"id": 1}, {"id": "abc"}), ({"order_id": 1}, {"user_id": 1})], ids=["types", "names"])
+def test_a_tombstone_passes_the_tables_that_cannot_have_its_key(line, keys):
+    words = BY_TYPE, listing("a, b"), "-Xoutput.table.key=key", STOP
+    for key, event in zip(keys, events("a", "b")):
+        line.send_json(event, key=json.dumps(key).encode())
+    line.send((json.dumps(keys[1]).encode(), None))
+    line.run(*words)
+    assert line.tables() == {"a": [0], "b": []}
+    line.send((b'{"other": 1}', None))
+    line.run(*words, code=77)
+
+
 def test_a_later_record_of_another_type_does_not_outdate_a_retry(line):
     line.send_json(*events("a", "b"), key=b"1")
     line.run(BY_TYPE, listing("b"), "-Xoutput.table.key=key")
@@ -194,6 +206,17 @@ def test_created_tables_keep_their_names(line):
     assert "set: output.table = {route}" in line.run(BY_TYPE, CREATE, code=78)
 
 
+def test_no_rows_stay_behind_when_a_value_enters_or_leaves_the_list(line):
+    line.send_json(*events("a", "b"))
+    line.run(BY_TYPE, CREATE, listing("b:bee"))
+    assert 'RENAME TO "c"' in line.run(BY_TYPE, CREATE, listing("a:c, b:bee"), code=78)
+    assert "Keep b:bee in" in line.run(BY_TYPE, CREATE, code=78)
+    line.execute("ALTER TABLE a RENAME TO c")
+    line.send_json(*events("a", first=2))
+    line.run(BY_TYPE, CREATE, listing("a:c, b:bee"))
+    assert line.tables() == {"c": [0, 2], "bee": [1]}
+
+
 def test_try_and_check_show_each_table_and_change_nothing(line):
     line.send_json(*events("a", "b"))
     sample = "".join(json.dumps({"payload": json.dumps(event)}) + "\n" for event in events("a", "b"))
@@ -211,7 +234,8 @@ def test_settings_that_cannot_work_are_refused_with_their_cause(line):
                          ([BY_TYPE, listing('"a", "b"')], "has quotes"), ([BY_TYPE, listing("a:b.c")], "Write VALUE:NAME"),
                          ([BY_TYPE, CREATE, "-Xoutput.create.tables=false"], "output.create.tables = true"),
                          ([BY_TYPE, CREATE, "-Xoutput.table.hash=type", "-Xoutput.table.hash.secret=s"], "take type off"),
-                         ([BY_TYPE, CREATE, "-Xoutput.table.hash=pin"], "needs a secret")]:
+                         ([BY_TYPE, CREATE, "-Xoutput.table.hash=pin"], "needs a secret"),
+                         ([BY_TYPE, CREATE, "-Xoutput.table.hash=pin", f"-Xoutput.table.hash.secret={__file__}"], "Write ${file:PATH}")]:
         line.send_json(*events("a"))
         assert cause in line.run(*words, code=78)
     line.name_tables("{route}.events")
@@ -285,3 +309,25 @@ def test_another_secret_or_a_lost_list_stops_the_job(line):
     assert "set output.table.hash = pin" in line.run(*words, code=78)
     assert "for its key" in line.run(*words, "-Xoutput.table.hash=pin, n", "-Xoutput.table.hash.secret=one", code=78)
     line.run(*words, "-Xoutput.table.hash=pin, note", "-Xoutput.table.hash.secret=one")
+    line.run(*words, "-Xoutput.table.hash=")
+    assert "another output.table.hash.secret" in line.run(*words, "-Xoutput.table.hash=pin", "-Xoutput.table.hash.secret=two", code=78)
+
+
+def test_a_table_that_leaves_the_list_keeps_its_secret(line):
+    line.send_json({"type": "a", "n": 1})
+    line.run(BY_TYPE, listing("a"), "-Xoutput.table.hash=n", "-Xoutput.table.hash.secret=one")
+    assert "filled a with another" in line.run(BY_TYPE, listing("b"), "-Xoutput.table.hash=n", "-Xoutput.table.hash.secret=two", code=78)
+
+
+@pytest.mark.parametrize("key, entry, table", [({"Email": "a"}, "email", None), ({"userId": "a"}, "userid", None),
+                                               ({"u": {"email": "a"}}, "$.u.email", None),
+                                               ({"Email": "a"}, "email", "(kafka_key text PRIMARY KEY, type text, n int)")])
+def test_no_spelling_begins_to_hash_a_stored_key(line, key, entry, table):
+    words = BY_TYPE, listing("a"), "-Xoutput.table.key=key", "-Xoutput.table.names=snake", "-Xoutput.table.hash.secret=s"
+    line.run(*words)
+    if table:
+        line.execute(f"CREATE TABLE a {table}")
+    line.send_json(*events("a"), key=json.dumps(key).encode())
+    line.run(*words)
+    line.run(*words, "-Xoutput.table.hash=pin")
+    assert "for its key" in line.run(*words, f"-Xoutput.table.hash=pin, {entry}", code=78)

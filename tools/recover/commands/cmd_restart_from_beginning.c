@@ -215,7 +215,8 @@ static void tell_inputs_and_tables(const struct restarting *it)
     if (it->survey->database.found.written.batch > 0) {
         answer_add(&it->survey->answer,
                    "The tables of the database %s keep their rows. One without a primary key gets "
-                   "them a second time, unless you empty it.",
+                   "them a second time, unless you empty it. So does one whose keys get another "
+                   "form or hash.",
                    database_admin_name(it->survey->database_admin));
     }
 }

@@ -169,7 +169,8 @@ MUST_CHECK bool survey_ask_sql(struct survey *survey, struct err *err);
 /* Warns that the ledger deletes what later batches have set aside without a dead letter. */
 MUST_CHECK bool survey_tell_unsent(struct survey *survey, int64_t after_batch, struct err *err);
 
-/* Warns of what going back behind that batch doesn't bring again. */
+/* Warns of what going back behind that batch doesn't bring again, and counts retries that it
+ * does. */
 MUST_CHECK bool survey_tell_retried(struct survey *survey, int64_t after_batch, struct err *err);
 
 /* ERR_DECISION: the service would refuse it, with these words. */

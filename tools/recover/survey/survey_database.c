@@ -85,8 +85,12 @@ bool survey_tell_unsent(struct survey *survey, int64_t after_batch, struct err *
 bool survey_tell_retried(struct survey *survey, int64_t after_batch, struct err *err)
 {
     char *records = NULL;
-    bool ok = ledger_database_retried(survey->ledger, after_batch, &records, err);
+    int64_t again = 0;
+    bool ok = ledger_database_retried(survey->ledger, after_batch, &records, err) &&
+              ledger_database_count_retried(survey->ledger, after_batch,
+                                            survey->database.found.written.batch, &again, err);
 
+    answer_count_add(&survey->answer.duplicated, again);
     if (records != NULL) {
         fprintf(stderr,
                 "Later batches have retried records, whose rows aren't written again by this. They "
