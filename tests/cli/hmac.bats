@@ -3,7 +3,7 @@
 
 setup() {
     PATH=$BATS_TEST_DIRNAME/../../build/${ONCESINK_PRESET:-debug}:$PATH
-    cd "$BATS_TEST_TMPDIR"
+    cd "$BATS_TEST_TMPDIR" || return
     printf '%s = %s\n' job.name orders bootstrap.servers localhost:9 input.topics orders >job.conf
     echo made-up-pepper >pepper
     secret='-Xoutput.table.hash.secret=${file:pepper}'
