@@ -252,7 +252,20 @@ bool postgres_take_answer(struct postgres *postgres, struct err *err)
 
 bool postgres_run(struct postgres *postgres, char *sql, struct err *err)
 {
-    return postgres_ask(postgres, sql, err) && postgres_take_answer(postgres, err);
+    const bool is_ahead = postgres->asked_ahead != NULL;
+    const int64_t began_us = clock_monotonic_us();
+    const bool ok = postgres_ask(postgres, sql, err) && postgres_take_answer(postgres, err);
+    const int64_t took_us = clock_monotonic_us() - began_us;
+
+    if (ok && !is_ahead && (postgres->round_trip_us == 0 || took_us < postgres->round_trip_us)) {
+        postgres->round_trip_us = took_us;
+    }
+    return ok;
+}
+
+int64_t postgres_round_trip_us(const struct postgres *postgres)
+{
+    return postgres->round_trip_us;
 }
 
 bool postgres_runf(struct postgres *postgres, struct err *err, const char *format, ...)

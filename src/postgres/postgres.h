@@ -109,6 +109,9 @@ enum postgres_limit {
     POSTGRES_LIMIT_LOCKS, /* the server's lock table is full */
 };
 
+/* What even the shortest statement takes. */
+int64_t postgres_round_trip_us(const struct postgres *postgres);
+
 /* What is known of the last error. */
 struct postgres_fault {
     /* The line of the COPY that PostgreSQL seems to name. After postgres_finish: the statement that

@@ -50,6 +50,7 @@ struct postgres {
     char *prepared;        /* the text of the last postgres_send; NULL = all are finished */
     size_t runs;           /* of that text, since it was parsed */
     size_t unflushed;      /* bytes of parameters since the last flush */
+    int64_t round_trip_us; /* the fastest postgres_run so far */
     struct strlist pieces; /* of postgres_keep */
     char name[POSTGRES_NAME_SIZE];
 };

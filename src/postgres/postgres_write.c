@@ -312,7 +312,16 @@ static bool chunk_run(struct chunk *chunk, size_t from, size_t until, struct err
     return false;
 }
 
-/* A COPY takes round trips of its own, which a small part of the batch isn't worth. But an INSERT
+/* A COPY takes two round trips of its own, and saves about two microseconds for each row. */
+static bool writer_is_small(const struct postgres_writer *writer)
+{
+    const int64_t count = (int64_t)writer->from->rows->count;
+
+    return writer->from->is_small &&
+           (count < COPY_ROWS_MIN || count < postgres_round_trip_us(writer->postgres));
+}
+
+/* A small part of the batch isn't worth a COPY. But an INSERT
  * names types, and may fail for want of a permission that a COPY doesn't need. */
 static bool writer_copies(const struct postgres_writer *writer)
 {
@@ -327,7 +336,7 @@ static bool writer_copies(const struct postgres_writer *writer)
     }
     return def->postgres.order == ORDER_KEPT ||
            (def->postgres.order == ORDER_FREE &&
-            (!writer->from->is_small || writer->from->has_failed));
+            (!writer_is_small(writer) || writer->from->has_failed));
 }
 
 static bool chunk_try(struct chunk *chunk, size_t from, size_t until, struct err *err)
@@ -496,7 +505,7 @@ static bool writer_init_pipelined(struct postgres_writer *writer)
     struct err ignored; /* postgres_write reports it */
 
     if (!postgres_writer_init(writer, &ignored) || writer->method == WRITE_PARTITIONED ||
-        (writer_copies(writer) && !writer->from->is_small)) {
+        (writer_copies(writer) && !writer_is_small(writer))) {
         return false;
     }
     postgres_writer_read_rows(writer);

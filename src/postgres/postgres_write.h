@@ -17,7 +17,7 @@
 struct postgres_rows {
     struct table_def *def; /* NULL = the table is missing */
     const struct rows_table *rows;
-    bool is_small;          /* the batch has many more rows: these aren't worth a round trip */
+    bool is_small;          /* the batch has many more rows: these may not be worth a round trip */
     bool has_other_mapping; /* than the job has now: postgres_write_pipelined stops before them */
     bool is_of_sql;         /* the job has no output.table */
     const bool *left_out;   /* of each row: it isn't written; NULL = all are */

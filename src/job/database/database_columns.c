@@ -162,8 +162,8 @@ static bool columns_define_list(const struct database_columns *columns, struct t
     return ok;
 }
 
-static bool columns_load_list(const struct database_columns *columns, struct target *const *list,
-                              size_t count, struct err *err)
+bool database_columns_load_list(const struct database_columns *columns, struct target *const *list,
+                                size_t count, struct err *err)
 {
     const char **names = mem_array(count, sizeof(*names));
     const char **jsons = mem_array(count, sizeof(*jsons));
@@ -189,7 +189,7 @@ static bool columns_load_list(const struct database_columns *columns, struct tar
 bool database_columns_load_target(const struct database_columns *columns, struct target *target,
                                   struct err *err)
 {
-    return !target_is_ours(target) || columns_load_list(columns, &target, 1, err);
+    return !target_is_ours(target) || database_columns_load_list(columns, &target, 1, err);
 }
 
 static void columns_take_route(void *targets, const char *name, const char *value)
@@ -234,7 +234,7 @@ static bool columns_load_targets(const struct database_columns *columns, const s
             count += target_is_ours(targets->items[i]);
         }
     }
-    ok = columns_load_list(columns, list, count, err);
+    ok = database_columns_load_list(columns, list, count, err);
     free((void *)list);
     return ok;
 }

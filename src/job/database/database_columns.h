@@ -27,6 +27,9 @@ MUST_CHECK bool database_columns_load(const struct database_columns *columns,
 /* The same for one target of output.table. */
 MUST_CHECK bool database_columns_load_target(const struct database_columns *columns,
                                              struct target *target, struct err *err);
+MUST_CHECK bool database_columns_load_list(const struct database_columns *columns,
+                                           struct target *const *list, size_t count,
+                                           struct err *err);
 
 /* Tells the targets which tables the job has created for routes. Asks only once, unless `again`. */
 MUST_CHECK bool database_columns_read_routes(const struct database_columns *columns, bool again,

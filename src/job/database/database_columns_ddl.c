@@ -8,8 +8,6 @@
 #include "table/target/routes.h"
 #include "table/target/target_begin.h"
 
-#include <assert.h>
-
 /* ---- missing tables and columns ---- */
 
 #define EXTENSION_TYPE_SQL                                                                         \
@@ -163,8 +161,9 @@ bool database_columns_check_new_table(const struct database_columns *columns,
     return ok && output_table_check_expired(table, target, err);
 }
 
+/* *is_changed_out: the caller must read the table's new definition. */
 static bool columns_create_for(const struct database_columns *columns, struct target *target,
-                               struct err *err)
+                               bool *is_changed_out, struct err *err)
 {
     struct targets *targets = output_table_targets(columns->pipeline->table);
     const bool is_routed = target->def == NULL && target->route != NULL;
@@ -209,31 +208,51 @@ static bool columns_create_for(const struct database_columns *columns, struct ta
     }
     free(statement);
     postgres_tables_invalidate(columns->tables);
-    return ok && database_columns_load_target(columns, target, err) &&
-           target_check_created(target, err);
+    *is_changed_out = ok;
+    return ok;
+}
+
+static bool columns_load_changed(const struct database_columns *columns, struct target *const *list,
+                                 size_t count, struct err *err)
+{
+    bool ok = count == 0 || database_columns_load_list(columns, list, count, err);
+
+    for (size_t i = 0; ok && i < count; i++) {
+        ok = target_check_created(list[i], err) || target_blame(list[i], err);
+    }
+    return ok;
 }
 
 bool database_columns_create(const struct database_columns *columns, struct err *err)
 {
     const struct targets *targets = output_table_targets(columns->pipeline->table);
+    const size_t count = targets->count;
+    /* One question reads the new tables of all routes almost as fast as one of them. */
+    struct target **routed = mem_array(count, sizeof(*routed));
+    size_t routed_count = 0;
+    bool ok = true;
 
-    assert(targets != NULL);
     if (targets->must_reread) {
         postgres_tables_invalidate(columns->tables);
     }
-    for (size_t i = 0; i < targets->count; i++) {
+    for (size_t i = 0; ok && i < count; i++) {
         struct target *target = targets->items[i];
+        bool is_changed = false;
 
-        if (target->unplaced.topic != NULL && !target->needs_ddl &&
-            !database_columns_load_target(columns, target, err)) {
-            return target_blame(target, err);
+        ok = (target->unplaced.topic == NULL || target->needs_ddl ||
+              database_columns_load_target(columns, target, err)) &&
+             (!target->needs_ddl || !target_needs_creating(target) ||
+              columns_create_for(columns, target, &is_changed, err));
+        if (is_changed && target->def == NULL && target->route != NULL) {
+            routed[routed_count++] = target;
+        } else if (is_changed) {
+            ok = columns_load_changed(columns, &target, 1, err);
         }
-        if (target->needs_ddl && target_needs_creating(target) &&
-            !columns_create_for(columns, target, err)) {
-            return target_blame(target, err);
-        }
+        ok = ok || target_blame(target, err);
     }
-    return database_columns_alter(columns, err);
+    ok = ok && columns_load_changed(columns, routed, routed_count, err);
+    free((void *)routed);
+    return ok && database_columns_alter(columns, err);
 }
 
 /* ---- columns that are too narrow ---- */

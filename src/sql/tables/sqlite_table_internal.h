@@ -32,7 +32,9 @@ struct sqlite_table {
 /* The rows that wait in a run. Zero if none may. */
 struct sqlite_sort {
     bool *is_order_free; /* by target index */
-    size_t size_max;     /* of `rows` */
+    size_t *counts;      /* for each target: its waiting rows */
+    size_t table_count;
+    size_t size_max; /* of `rows` */
     struct buffer rows;
     size_t count;
 };

@@ -12,7 +12,8 @@
 #include "sql/tables/sqlite_table_internal.h"
 
 enum {
-    UNSORTED_BYTES_MAX = 32 * 1024, /* stay in the processor's cache */
+    UNSORTED_BYTES_MAX = 32 * 1024, /* of each table: stay in the processor's cache */
+    UNSORTED_TABLES_MAX = 8,
     /* Without a sort, waiting pays only for so many records of each table. */
     UNSORTED_RECORDS_MIN = 1024,
     NARROW_COLUMNS_MAX = 64, /* a wider table gains little by TABLE_WRITE_ROWS */
@@ -59,6 +60,8 @@ bool sqlite_sort_begin(struct sqlite_tables *tables, const struct batch_run *run
     }
     /* Asked for each run: people may add an index while the job runs. */
     tables->sort.is_order_free = mem_array(targets->count, sizeof(bool));
+    tables->sort.counts = mem_array(targets->count, sizeof(size_t));
+    tables->sort.table_count = targets->count;
     for (size_t i = 0; ok && i < targets->count; i++) {
         const struct target *target = targets->items[i];
         const int is_keyless = target->def != NULL && target->def->key_count == 0;
@@ -67,7 +70,11 @@ bool sqlite_sort_begin(struct sqlite_tables *tables, const struct batch_run *run
              ledger_ask_if(tables->sql->ledger, &tables->sort.is_order_free[i], err,
                            IS_ORDER_FREE_SQL, target->name, is_keyless);
     }
-    tables->sort.size_max = run->sort_bytes > 0 ? (size_t)run->sort_bytes : UNSORTED_BYTES_MAX;
+    tables->sort.size_max =
+        run->sort_bytes > 0
+            ? (size_t)run->sort_bytes
+            : UNSORTED_BYTES_MAX *
+                  (targets->count < UNSORTED_TABLES_MAX ? targets->count : UNSORTED_TABLES_MAX);
     (void)buffer_room(&tables->sort.rows, tables->sort.size_max);
     return ok;
 }
@@ -76,6 +83,7 @@ void sqlite_sort_deinit(struct sqlite_sort *sort)
 {
     buffer_deinit(&sort->rows);
     free(sort->is_order_free);
+    free(sort->counts);
     *sort = (struct sqlite_sort){0};
 }
 
@@ -182,19 +190,29 @@ static int row_compare(const void *a, const void *b, void *arg)
     return order != 0 ? order : (first > second) - (first < second);
 }
 
-/* Returns the waiting rows in their new order; the caller frees the array. */
+/* Returns the waiting rows in their new order, table by table. The caller frees the array. */
 static const char **rows_sort(struct sqlite_tables *tables)
 {
     const char **rows = (const char **)mem_array(tables->sort.count, sizeof(*rows));
     const char *at = tables->sort.rows.at;
+    size_t *next = tables->sort.counts; /* becomes the place of each table's next row */
 
+    for (size_t i = 0, place = 0; i < tables->sort.table_count; i++) {
+        const size_t count = next[i];
+
+        next[i] = place;
+        place += count;
+    }
     for (size_t i = 0; i < tables->sort.count; i++) {
-        rows[i] = at;
-        for (size_t left = tables->targets->items[head_unpack(&at).target]->def->count; left > 0;
-             left--) {
+        const char *row = at;
+        const uint32_t target = head_unpack(&at).target;
+
+        rows[next[target]++] = row;
+        for (size_t left = tables->targets->items[target]->def->count; left > 0; left--) {
             (void)cell_unpack(&at);
         }
     }
+    memset(next, 0, tables->sort.table_count * sizeof(*next));
     if (tables->sql->run->sort_bytes > 0) {
         qsort_r((void *)rows, tables->sort.count, sizeof(*rows), row_compare, tables);
     }
@@ -317,6 +335,7 @@ bool sqlite_table_add(struct sqlite_tables *tables, const struct target *target,
     for (size_t i = 0; i < target->def->count; i++) {
         cell_pack(&row->cells[i], &sort->rows);
     }
+    sort->counts[target->index]++;
     sort->count++;
     return true;
 }
