@@ -11,6 +11,8 @@
  * as in the records' order, except for their hidden rowids. */
 #include "sql/tables/sqlite_table_internal.h"
 
+#include "base/clamp.h"
+
 enum {
     UNSORTED_BYTES_MAX = 32 * 1024, /* of each table: stay in the processor's cache */
     UNSORTED_TABLES_MAX = 8,
@@ -71,10 +73,9 @@ bool sqlite_sort_begin(struct sqlite_tables *tables, const struct batch_run *run
                            IS_ORDER_FREE_SQL, target->name, is_keyless);
     }
     tables->sort.size_max =
-        run->sort_bytes > 0
-            ? (size_t)run->sort_bytes
-            : UNSORTED_BYTES_MAX *
-                  (targets->count < UNSORTED_TABLES_MAX ? targets->count : UNSORTED_TABLES_MAX);
+        (size_t)(run->sort_bytes > 0
+                     ? run->sort_bytes
+                     : UNSORTED_BYTES_MAX * clamp((int64_t)targets->count, 1, UNSORTED_TABLES_MAX));
     (void)buffer_room(&tables->sort.rows, tables->sort.size_max);
     return ok;
 }
