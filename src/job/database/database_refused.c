@@ -391,7 +391,7 @@ bool database_refused_spread(struct database_refused *refused, bool *left_out, b
 
     *has_more_out = false;
     if (refused->job->runtime.config->table.route == NULL ||
-        (refused->count == 0 && memchr(left_out, true, count) == NULL)) {
+        (refused->count == 0 && memchr(left_out, 1, count) == NULL)) {
         return true;
     }
     if (!refused_load_batch(refused, err)) {
@@ -420,6 +420,7 @@ bool database_refused_spread(struct database_refused *refused, bool *left_out, b
         struct gone_record *record = bsearch(&origins[refused->rows[i].position], gone, gone_count,
                                              sizeof(*gone), origin_compare);
 
+        assert(record != NULL);
         if (record->has_row) {
             refused_row_deinit(&refused->rows[i]);
         } else {

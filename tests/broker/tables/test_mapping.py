@@ -112,7 +112,7 @@ def test_check_holds_the_newest_records_against_a_table_that_is_there(new_job, d
     job = new_job({})
     job.feed(("1", {"firstName": "Bea", "Card": 1}))
     assert "output.table.names = snake" in check(77)
-    assert "output.table.rename = t.firstName:first_name output.table.exclude = t.Card #" in check(77, "upsert=merge")
+    assert "output.table.rename = t.firstName:first_name output.table.exclude = t.$.Card #" in check(77, "upsert=merge")
     assert "firstName" not in check(0, "names=snake", "exclude=Card")
     assert "has the field Card" in check(77, "names=snake", "exclude=card")
 
