@@ -44,8 +44,9 @@ JOBS = ["franz", "mirror", "transactional", "sql", "postgres"]
 PASS_ALL = "INSERT INTO output (key, value, timestamp) SELECT key, value, timestamp FROM batch;"
 ROW_LATENCY = "extract(epoch FROM pg_xact_commit_timestamp(xmin) - kafka_timestamp) * 1000"
 RECORDS_PER_S = 500
-MIRROR_MIB_MAX = 72
-MUCH_MEMORY = f"memory.max.bytes={256 << 20}"
+MIRRORS = ("mirror", "transactional")
+FRANZ_RATIOS = {2: 1.3, 20: 1.0}    # by the delay in ms
+NEARBY_MIB_MAX = 64
 
 Figures = dict[str, float]
 
@@ -114,12 +115,12 @@ class Bench:
             self.backlogs[case.partitions] = self.new_topic(case.partitions)
             self.feed(self.backlogs[case.partitions], case.partitions, count)
         with self.job(case, self.backlogs[case.partitions], count, "--until-end") as (command, output, folder):
-            before_s = cpu_s(self.kafka.process.pid)
+            before_s, proxy_before_s = cpu_s(self.kafka.process.pid), time.process_time()
             run = measure(command, folder)
-            broker_s = cpu_s(self.kafka.process.pid) - before_s
+            broker_s, proxy_s = cpu_s(self.kafka.process.pid) - before_s, time.process_time() - proxy_before_s
             assert self.arrived(case, output) == count
         return {"k/s": count / run["wall_s"] / 1000, "MiB": run["peak_mib"], "% CPU": 100 * run["cpu_s"] / run["wall_s"],
-                "% broker": 100 * broker_s / run["wall_s"]}
+                "% broker": 100 * broker_s / run["wall_s"], "% proxy": 100 * proxy_s / run["wall_s"]}
 
     def latency(self, case: Case) -> Figures:
         third = self.asked.seconds * RECORDS_PER_S // 3
@@ -155,25 +156,28 @@ def judge(asked: argparse.Namespace, runs: dict[Case, list[Figures]]) -> Iterato
 
     if asked.what == "latency" and not asked.set:
         yield from ratio("median ms", Case("mirror", 3, 20), Case("mirror", 60, 20), 0.5)
-    if asked.what == "rate" and asked.set == [MUCH_MEMORY]:
-        for partitions in asked.partitions:
-            yield from ratio("k/s", Case("postgres", partitions, 70), Case("postgres", partitions, 0), 0.7)
     if asked.what == "rate" and not asked.set:
-        yield from ratio("k/s", Case("sql", 60, 20), Case("sql", 60, 0), 0.7)
-        for case in sorted(runs.keys() & {Case("mirror", 60, 20), Case("transactional", 60, 20)}):
-            yield from ratio("k/s", case, Case("franz", 60, 20), 0.8)
+        for case in runs:
+            franz, nearby = case._replace(job="franz"), case._replace(delay_ms=0)
             peak = max(run["MiB"] for run in runs[case])
-            yield f"MiB of {case}: {peak:.0f}, at most {MIRROR_MIB_MAX}", peak <= MIRROR_MIB_MAX
+            if case.job in MIRRORS and case.delay_ms in FRANZ_RATIOS and case.partitions >= 12 and franz in runs:
+                yield from ratio("k/s", case, franz, FRANZ_RATIOS[case.delay_ms])
+                most = statistics.median(run["MiB"] for run in runs[franz]) / 3
+                yield f"MiB of {case}: {peak:.0f}, at most {most:.0f}", peak <= most
+            if case.job in ("sql", "postgres") and case.delay_ms == 20:
+                yield from ratio("k/s", case, nearby, 0.7)
+            if case.job != "franz" and case == nearby and case.partitions <= 3:
+                yield f"MiB of {case}: {peak:.0f}, at most {NEARBY_MIB_MAX}", peak <= NEARBY_MIB_MAX
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.split("\n\n")[0])
     parser.add_argument("what", choices=["rate", "latency"])
     parser.add_argument("jobs", nargs="*", choices=[*JOBS, []], default=[])
-    parser.add_argument("--delays", nargs="+", type=int, default=[0, 2, 20, 70])
-    parser.add_argument("--partitions", nargs="+", type=int, default=[3, 60])
+    parser.add_argument("--delays", nargs="+", type=int, default=[0, 2, 20])
+    parser.add_argument("--partitions", nargs="+", type=int, default=[3, 12, 60])
     parser.add_argument("--set", nargs="+", default=[])
-    parser.add_argument("--records", type=int, default=1_000_000, help="of a backlog")
+    parser.add_argument("--records", type=int, default=3_000_000, help="of a backlog")
     parser.add_argument("--seconds", type=int, default=9, help="of a run for the latency")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--build", type=pathlib.Path, default=ROOT / "build" / "release")

@@ -271,6 +271,7 @@ static bool send_some(struct delivery *delivery, struct progress_of_turn *turn, 
 
 static bool take_turn(struct delivery *delivery, struct progress_of_turn *turn, struct err *err)
 {
+    producer_follow_factor(delivery->producer, &delivery->reader->memory);
     if (!send_some(delivery, turn, err)) {
         return false;
     }

@@ -25,6 +25,7 @@ enum {
     TURN_MS_MAX = 5000, /* readers wait so long for the records of a slow batch */
     TURN_MS_MIN = 250,
     TURNS_A_TIMEOUT = 4,
+    PARTITION_WINDOW_BYTES = 4 << 20, /* two full requests, with what is kept beside them */
 };
 
 int64_t producer_turn_ms(const struct config *config)
@@ -76,13 +77,13 @@ bool producer_new(const struct producer_options *options, struct producer **prod
             output->first == FIRST_NONE || options->transactional ? FIRST_NONE : FIRST_DUE;
     }
     resend_guard_init(&producer->resend_guard, options->config, options->brokers);
-    send_window_init(&producer->window,
-                     &(struct send_window_options){
-                         .bytes_max = (uint64_t)client_conf_in_flight_bytes(options->config),
-                         .turn_ms = producer_turn_ms(options->config),
-                         .careful = options->careful,
-                         .now_ms = clock_monotonic_ms,
-                     });
+    producer->window_unit_bytes = client_conf_in_flight_bytes(options->config);
+    send_window_init(&producer->window, &(struct send_window_options){
+                                            .bytes_max = (uint64_t)producer->window_unit_bytes,
+                                            .turn_ms = producer_turn_ms(options->config),
+                                            .careful = options->careful,
+                                            .now_ms = clock_monotonic_ms,
+                                        });
     if (!client_new(options->config, &client, &producer->handle, err)) {
         producer_free(producer);
         return err_wrap(err, "cannot create the producer");
@@ -236,6 +237,19 @@ void producer_await_room(struct producer *producer, int timeout_ms)
     if (timeout_ms > 0 && producer->in_flight == before) {
         producer_flush(producer, timeout_ms);
     }
+}
+
+void producer_follow_factor(struct producer *producer, struct memory_factor *factor)
+{
+    /* A partition has one request in flight, and the next one waits. More would only wait, too. */
+    const int64_t useful_bytes = (int64_t)producer->outputs->count * PARTITION_WINDOW_BYTES;
+    const int64_t unit_bytes = producer->window_unit_bytes;
+
+    factor->output_round_trip_us = rd_kafka_round_trip(producer->handle);
+    send_window_set_max(
+        &producer->window,
+        (uint64_t)clamp(useful_bytes, unit_bytes,
+                        unit_bytes * memory_factor_for(factor, MEMORY_FOR_SEND_WINDOW)));
 }
 
 bool producer_is_slow(const struct producer *producer)

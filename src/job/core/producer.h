@@ -14,6 +14,7 @@
 #ifndef PRODUCER_H
 #define PRODUCER_H
 
+#include "job/core/memory_factor.h"
 #include "base/err.h"
 #include "base/wait.h"
 #include "config/config.h"
@@ -131,6 +132,9 @@ void producer_prove(struct producer *producer, int after_ms);
 
 /* After PRODUCER_FULL: waits at most timeout_ms for room, and as long again if none comes. */
 void producer_await_room(struct producer *producer, int timeout_ms);
+
+/* Tells `factor` the round trip to the outputs, and lets the send window follow it. */
+void producer_follow_factor(struct producer *producer, struct memory_factor *factor);
 
 /* The outputs have taken records slowly for some time: less than memory.max.bytes would allow. */
 bool producer_is_slow(const struct producer *producer);

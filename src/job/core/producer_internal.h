@@ -31,6 +31,7 @@ struct producer {
     struct bundles *bundles; /* NULL: librdkafka gets single records */
     uint64_t in_flight;
     struct send_window window; /* of the records in flight, with what is kept beside them */
+    int64_t window_unit_bytes; /* its largest size at a memory factor of 1 */
     uint64_t unknown;          /* records that are neither acknowledged nor refused */
     uint64_t lap_bytes;        /* handed over in this lap (find_lap in producer_add.c) */
     uint64_t in_lap_before;    /* records in flight that are of the lap before */

@@ -5,22 +5,27 @@
 #include "job/core/reader.h"
 
 #include "base/clock.h"
-#include "base/log.h"
+#include "base/count.h"
 #include "base/mem.h"
 #include "job/guards/lost.h"
 #include "kafka/client_conf.h"
-#include "kafka/client_quota.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <sys/eventfd.h>
 
-enum {
-    DISTANT_MS = 10,
-    BACKLOG_OFFSETS = 10000, /* of a batch */
-    HELD_MS = 3000,          /* so long batches in a row have waited, before the log says it */
-    MUCH_MEMORY = 256 << 20,
-};
+/* Whoever limits the memory or a fetch gets what they have set. */
+static int reader_factor_max(const struct config *config)
+{
+    static const char *const LIMITS[] = {"fetch.max.bytes", "max.partition.fetch.bytes",
+                                         "fetch.message.max.bytes", "receive.message.max.bytes"};
+
+    for (size_t i = 0; i < COUNT(LIMITS); i++) {
+        if (client_conf_value(config, CLIENT_INPUT, LIMITS[i]) != NULL) {
+            return 1;
+        }
+    }
+    return config->memory_factor_max;
+}
 
 bool reader_open(struct reader *reader, struct err *err)
 {
@@ -32,6 +37,9 @@ bool reader_open(struct reader *reader, struct err *err)
                     &reader->source, err)) {
         return false;
     }
+    memory_factor_init(&reader->memory, reader->config.memory_max_bytes,
+                       reader_factor_max(&reader->config), clock_monotonic_ms());
+    source_follow_factor(reader->source, &reader->memory);
     for (size_t i = 0; i < definition->input_count; i++) {
         source_expect(reader->source, definition->inputs[i].topic);
     }
@@ -62,7 +70,6 @@ bool reader_begin(struct reader *reader, const int64_t *from, const int32_t *epo
 
     reader->slow = (struct slow_fetch){0};
     reader->gap_offsets = 0;
-    reader->began_ms = clock_monotonic_ms();
     reader->readings = mem_array(batch->range_count, sizeof(*reader->readings));
     reader->count = batch->range_count;
     for (size_t i = 0; i < batch->range_count; i++) {
@@ -77,49 +84,8 @@ bool reader_begin(struct reader *reader, const int64_t *from, const int32_t *epo
     return source_begin(reader->source, &batch->definition, reader->readings, reader->count, err);
 }
 
-static bool has_own_fetch_size(const struct config *config)
-{
-    return client_conf_value(config, CLIENT_INPUT, "fetch.max.bytes") != NULL ||
-           client_conf_value(config, CLIENT_INPUT, "max.partition.fetch.bytes") != NULL ||
-           client_conf_value(config, CLIENT_INPUT, "fetch.message.max.bytes") != NULL;
-}
-
-/* A broker gives one response in a round trip, and memory.max.bytes decides its size. */
-static void reader_tell_of_memory(struct reader *reader)
-{
-    const int64_t distance_ms = source_distance_ms(reader->source);
-    const int64_t took_ms = clock_monotonic_ms() - reader->began_ms;
-    int64_t offsets = 0;
-    int64_t waited_ms = 0;
-
-    if (reader->held_ms >= HELD_MS || distance_ms < DISTANT_MS ||
-        reader->config.memory_max_bytes >= MUCH_MEMORY || client_quota_is_exceeded() ||
-        has_own_fetch_size(&reader->config)) {
-        return;
-    }
-    for (size_t i = 0; i < reader->count; i++) {
-        const struct source_reading *reading = &reader->readings[i];
-
-        offsets += reading->next - reading->range.from;
-        waited_ms = reading->waited_ms > waited_ms ? reading->waited_ms : waited_ms;
-    }
-    reader->held_ms =
-        offsets >= BACKLOG_OFFSETS && waited_ms > took_ms / 2 && !reader->slow.is_needed
-            ? reader->held_ms + took_ms
-            : 0;
-    if (reader->held_ms >= HELD_MS) {
-        log_notice("the backlog waits for its brokers, which are %" PRId64 " ms away. More memory "
-                   "makes each fetch larger: try memory.max.bytes = 256MiB. See "
-                   "oncesink-tuning(7)",
-                   distance_ms);
-    }
-}
-
 void reader_end(struct reader *reader)
 {
-    if (reader->count > 0 && reader->source != NULL) {
-        reader_tell_of_memory(reader);
-    }
     if (reader->slow.is_needed) {
         slow_fetch_end(reader);
     }

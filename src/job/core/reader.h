@@ -17,6 +17,7 @@ struct reader {
     const struct active_batch *active;
     struct source *source;
     struct config config; /* the settings, with the isolation level of what is read */
+    struct memory_factor memory;
 
     struct source_reading *readings; /* beside the batch's ranges; NULL = no batch is read */
     size_t count;
@@ -26,9 +27,6 @@ struct reader {
     /* Take nothing until what was taken is acknowledged: then old consumers can end. */
     bool is_paused;
     size_t silent_count; /* readings that rest because their broker gives nothing */
-
-    int64_t began_ms; /* CLOCK_MONOTONIC: of the batch's reading */
-    int64_t held_ms;  /* so long batches of a backlog have mostly waited for distant brokers */
 };
 
 /* Makes the consumer, for the definition that is in force: that of the batch in doubt, or today's.

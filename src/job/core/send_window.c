@@ -27,6 +27,12 @@ void send_window_init(struct send_window *window, const struct send_window_optio
     };
 }
 
+void send_window_set_max(struct send_window *window, uint64_t bytes_max)
+{
+    window->options.bytes_max = bytes_max;
+    window->bytes = window->bytes < bytes_max ? window->bytes : bytes_max;
+}
+
 static void resize(struct send_window *window, int64_t took_ms)
 {
     const struct send_window_options *options = &window->options;

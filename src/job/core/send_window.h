@@ -34,6 +34,8 @@ struct send_window {
 /* The window is small at first, and grows while it is used. */
 void send_window_init(struct send_window *window, const struct send_window_options *options);
 
+void send_window_set_max(struct send_window *window, uint64_t bytes_max);
+
 bool send_window_takes(const struct send_window *window, uint64_t bytes);
 
 /* A record is handed over, and it is acknowledged or has failed. */

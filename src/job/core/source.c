@@ -48,7 +48,6 @@ bool source_new(const struct config *config, enum client_purpose purpose, uint32
     source->purpose = purpose;
     source->expected_partitions = partitions;
     source->pace = SOURCE_BETWEEN;
-    source->least_round_trip_ms = -1;
     source->silent_ms = config->fetch_timeout_ms / 2; /* before the reading is given up */
     source->silent_ms = source->silent_ms < SILENT_MS ? source->silent_ms : SILENT_MS;
     source->waited_ms =
@@ -342,11 +341,6 @@ int source_wait_ms(const struct source *source, int most)
     int64_t soon_ms = source->waited_ms / 10 + 1;
 
     return soon_ms < most ? (int)soon_ms : most;
-}
-
-int64_t source_distance_ms(const struct source *source)
-{
-    return source->least_round_trip_ms;
 }
 
 bool source_has_replaced(const struct source *source)

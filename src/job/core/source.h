@@ -22,6 +22,7 @@
 #include "base/err.h"
 #include "config/config.h"
 #include "job/core/gaps.h"
+#include "job/core/memory_factor.h"
 #include "job/core/source_reading.h"
 #include "kafka/client.h"
 
@@ -71,6 +72,10 @@ MUST_CHECK bool source_new(const struct config *config, enum client_purpose purp
 
 /* Accepts NULL. */
 void source_free(struct source *source);
+
+/* From now on the source adds what it takes to `factor`, which must outlive it. The size of its
+ * fetches, and how many partitions it reads at once, follow the factor. */
+void source_follow_factor(struct source *source, struct memory_factor *factor);
 
 /* The topic will be read: the client asks for its leaders now. Else it asks up to 1 s after the
  * partitions were assigned. */
@@ -136,9 +141,6 @@ MUST_CHECK bool source_pause(struct source *source, int64_t *wait_ms, struct err
 
 /* The brokers have answered a question in so many milliseconds. */
 void source_note_round_trip(struct source *source, int64_t ms);
-
-/* The shortest of these times; −1 = there was none. */
-int64_t source_distance_ms(const struct source *source);
 
 /* Every partition is read to its end. `places` are where the next batch begins in all of them. If
  * there is memory for all at the same time, all are assigned. Leaders may then keep a fetch request

@@ -14,6 +14,8 @@
  * job/guards/slow_fetch.h makes it give way. */
 #include "job/core/source_internal.h"
 
+#include "base/clamp.h"
+#include "base/clock.h"
 #include "base/log.h"
 #include "kafka/client_conf.h"
 
@@ -40,9 +42,16 @@ void source_budget_init(struct source *source)
                                    : LARGEST_RECORD_BYTES;
 }
 
+void source_follow_factor(struct source *source, struct memory_factor *factor)
+{
+    source->factor = factor;
+}
+
 static size_t room(const struct source *source)
 {
-    int64_t most = source->queues_bytes_max / source->queue_bytes_peak;
+    int64_t factor = memory_factor_for(source->factor, MEMORY_FOR_RESPONSES);
+    int64_t most = factor * source->queues_bytes_max /
+                   clamp(source->queue_bytes_peak, factor * source->queue_bytes_bound, INT64_MAX);
 
     return most > 1 ? (size_t)most : 1;
 }
@@ -165,11 +174,32 @@ static void lower_peak(struct source *source)
     source->recent_peak = source->recent_bytes = 0;
 }
 
+/* True: there is room for another number of partitions now. */
+static bool source_add_to_factor(struct source *source, const struct source_partition *partition)
+{
+    struct memory_factor *factor = source->factor;
+    rd_kafka_t *client = partition->consumer->client;
+    const size_t room_before = room(source);
+
+    factor->input_round_trip_us = rd_kafka_round_trip(client);
+    if (!memory_factor_add(factor, partition->taken_bytes, clock_monotonic_ms())) {
+        return false;
+    }
+    for (size_t i = 0; i < source->consumer_count; i++) {
+        rd_kafka_fetch_factor_set(source->consumers[i]->client,
+                                  memory_factor_for(factor, MEMORY_FOR_RESPONSES));
+    }
+    return room(source) != room_before;
+}
+
 bool source_budget_taken(struct source *source, struct source_partition *partition, struct err *err)
 {
+    bool is_resized;
+
     if (partition->taken_count == 0) {
         return true;
     }
+    is_resized = source->factor != NULL && source_add_to_factor(source, partition);
     source->record_bytes +=
         (partition->taken_bytes / (int64_t)partition->taken_count - source->record_bytes) / 4;
     source->recent_bytes += partition->taken_bytes;
@@ -177,17 +207,17 @@ bool source_budget_taken(struct source *source, struct source_partition *partiti
         partition->taken_bytes > source->recent_peak ? partition->taken_bytes : source->recent_peak;
     if (partition->taken_bytes > source->queue_bytes_peak) {
         source->queue_bytes_peak = partition->taken_bytes;
-        make_room(source, partition);
-        return source_apply(source, err);
-    }
-    if (source->recent_bytes > PEAK_PERIOD * source->queues_bytes_max) {
+        is_resized = true;
+    } else if (source->recent_bytes > PEAK_PERIOD * source->queues_bytes_max) {
         lower_peak(source);
-        if (source->waiting_count > 0) {
-            assign_waiting(source);
-            return source_apply(source, err);
-        }
+        is_resized |= source->waiting_count > 0;
     }
-    return true;
+    if (!is_resized) {
+        return true;
+    }
+    make_room(source, partition);
+    assign_waiting(source);
+    return source_apply(source, err);
 }
 
 void source_budget_done(struct source *source, struct source_partition *partition)

@@ -47,9 +47,8 @@ struct source {
     int64_t silent_ms;    /* a reading that gave nothing for so long is slow, */
     int64_t waited_ms;    /* … and so is one that was waited for longer in all */
 
-    bool is_paused;              /* source_pause */
-    int64_t round_trip_ms;       /* to the brokers, as last measured */
-    int64_t least_round_trip_ms; /* … and the shortest one; −1 = none was */
+    bool is_paused;        /* source_pause */
+    int64_t round_trip_ms; /* to the brokers, as last measured */
 
     /* One reads all, until job/guards/slow_fetch.h gives some partitions to another. */
     struct source_consumer *consumers[SLOW_CONSUMERS_MAX + 1]; /* [0] gets new partitions */
@@ -57,13 +56,14 @@ struct source {
     struct slow_fetch_source slow;
 
     /* The memory: source_budget.c. */
-    int64_t queues_bytes_max;  /* for all queues together */
-    int64_t queue_bytes_bound; /* what one queue may hold by its settings */
-    int64_t queue_bytes_peak;  /* the most that one has held lately; decays over some batches */
-    int64_t recent_peak;       /* the most that one has held since the peak was last lowered, */
-    int64_t recent_bytes;      /* … and what all have given since then */
-    size_t waiting_count;      /* partitions that wait for memory */
-    uint64_t last_turn;        /* the highest `turn` of a partition */
+    struct memory_factor *factor; /* multiplies the next two; NULL = none */
+    int64_t queues_bytes_max;     /* for all queues together */
+    int64_t queue_bytes_bound;    /* what one queue may hold by its settings */
+    int64_t queue_bytes_peak;     /* the most that one has held lately; decays over some batches */
+    int64_t recent_peak;          /* the most that one has held since the peak was last lowered, */
+    int64_t recent_bytes;         /* … and what all have given since then */
+    size_t waiting_count;         /* partitions that wait for memory */
+    uint64_t last_turn;           /* the highest `turn` of a partition */
 };
 
 /* ── source_consumer.c ───────────────────────────────────────────────────────────────────────── */

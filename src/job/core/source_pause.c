@@ -31,9 +31,6 @@ enum {
 void source_note_round_trip(struct source *source, int64_t ms)
 {
     source->round_trip_ms = ms;
-    if (source->least_round_trip_ms < 0 || ms < source->least_round_trip_ms) {
-        source->least_round_trip_ms = ms;
-    }
 }
 
 static int64_t lead_ms(const struct source *source)

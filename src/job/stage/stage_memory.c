@@ -40,8 +40,12 @@ int64_t stage_sort_bytes(const struct job *job)
 
 int64_t stage_batch_bytes(const struct job *job)
 {
-    const int64_t for_memory = job->runtime.config->batch_max_bytes *
-                               (job->has_large_batches ? BATCH_RUN_LARGE_FACTOR : 1);
+    const struct config *config = job->runtime.config;
+    const int factor = config_row_is_set(config, "batch.max.bytes")
+                           ? 1
+                           : memory_factor_for(&job->reader.memory, MEMORY_FOR_BATCHES);
+    const int64_t for_memory =
+        config->batch_max_bytes * (job->has_large_batches ? BATCH_RUN_LARGE_FACTOR : factor);
     const int64_t for_pages = job->page_limit.input_bytes;
 
     return for_pages > 0 && (for_memory == 0 || for_pages < for_memory) ? for_pages : for_memory;

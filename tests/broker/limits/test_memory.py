@@ -5,6 +5,7 @@ What is charged to the group beside the process's own memory (page cache of the 
 can take back. With ONCESINK_SOAK=1 the backlog is 5 GB.
 """
 
+import os
 import tempfile
 import threading
 import time
@@ -23,6 +24,7 @@ from wire import Error, asked, refusal
 MIB = 1 << 20
 BESIDE = 24 * MIB
 LARGE = 1_000_000
+DISTANT_RECORDS = 400_000
 MAJOR_FAULTS_MAX = 2000     # reads of pages that were taken away: more would be thrashing
 RUN_S_MAX = 900 if SOAK else 120
 
@@ -188,6 +190,41 @@ def test_records_that_wait_for_one_partition_do_not_hold_all_the_others(proxied,
     assert watch.end().peak <= 16 * MIB + BESIDE, f"{watch.peak / MIB:.1f} MiB"
     assert sum(job.output_ends().values()) == count
     drop_topics(job)
+
+
+# ── a distant backlog ──
+
+@pytest.fixture
+def distant_job(proxied, peer, new_job):
+    kafka, proxy = proxied
+    job = new_job(at=peer.at(kafka.bootstrap), inputs={"in": 60}, outputs={"out": 60},
+                  settings={"bootstrap.servers": kafka.proxied_bootstrap})
+    job.feed(DISTANT_RECORDS, size=1000, style="flat", codec="lz4")
+    proxy.round_trip_s = 0.1
+    yield job
+    proxy.clear()
+    drop_topics(job)
+
+
+def resident_mib(pid):
+    with open(f"/proc/{pid}/statm") as statm:
+        return int(statm.read().split()[1]) * os.sysconf("SC_PAGESIZE") / MIB
+
+
+def test_a_distant_backlog_takes_more_memory_and_gives_it_back(distant_job):
+    distant_job.service.start()
+    watch = Watch(distant_job.service.pid)
+    distant_job.await_relayed(DISTANT_RECORDS)
+    assert 48 * MIB + BESIDE < watch.end().peak <= 256 * MIB
+    deadline = time.monotonic() + 30
+    while resident_mib(distant_job.service.pid) > 32:
+        assert time.monotonic() < deadline, resident_mib(distant_job.service.pid)
+        time.sleep(0.1)
+
+
+def test_a_distant_backlog_stays_within_its_control_group(distant_job):
+    relay_within(distant_job, 128 * MIB - BESIDE)
+    assert sum(distant_job.output_ends().values()) == DISTANT_RECORDS
 
 
 # ── a backlog becomes dead letters ──

@@ -81,6 +81,18 @@ def test_more_memory_gives_larger_fetches_unless_the_line_is_slow(far_job, proxi
     assert largest < 520 * KIB if is_slow else largest > 1500 * KIB
 
 
+@pytest.mark.parametrize("limit", [None, "memory.max.bytes", "consumer.fetch.max.bytes"])
+def test_a_distant_backlog_gets_larger_fetches_unless_the_user_has_set_a_limit(far_job, proxied, limit):
+    proxied[1].round_trip_s = 0.15
+    job = far_job(1, {limit: 48 << 20} if limit else {})
+    job.feed(60_000, size=100, style="plain")
+    fetches = proxied[1].add(let_pass(), api=Api.FETCH, client=job.name, times=None)
+    assert job.service.run("--until-end") == 0, job.service.log_tail()
+    largest = max(len(each.answer or b"") for each in fetches.hits)
+    assert largest < 520 * KIB if limit else largest > 1000 * KIB
+    job.assert_exactly_once(60_000)
+
+
 def test_fetches_stay_below_the_users_limit_for_a_response(new_job):
     job = new_job(settings={"memory.max.bytes": 256 << 20, "consumer.receive.message.max.bytes": 4 << 20})
     job.feed(3)
