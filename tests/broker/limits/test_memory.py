@@ -17,6 +17,7 @@ from full import FULL, SOAK, in_full_size
 from job import MODES
 from kafka import Kafka
 from proxy import Api, answer
+from record_batches import numbered, send
 from shared_sql import POD
 from wire import Error, asked, refusal
 
@@ -156,6 +157,30 @@ def test_records_that_compress_a_hundred_times(new_job, codec, size, count):
     relay_within(job, 8 * MIB, kill_at=count // 2)
     job.assert_exactly_once(count)
     drop_topics(job)
+
+
+@pytest.mark.parametrize("codec, records", [
+    ("zstd-java", lambda: numbered(400_000, 1000)),
+    *[(codec, lambda: numbered(25_000, 4000)) for codec in ("zstd", "gzip", "lz4", "snappy-java")],
+    ("zstd", lambda: [(None, b"")] * 500_000),
+    ("zstd", lambda: [(None, b"", b"x" * 50_000)] * 2000),
+], ids=["400-MB", "zstd", "gzip", "lz4", "snappy", "empty-records", "large-headers"])
+def test_one_record_batch_that_unpacks_to_many_times_the_memory_is_relayed(new_job, topics, codec, records):
+    job = large_job(new_job, "idempotent", 16 * MIB, partitions=1, **{"max.message.bytes": 16 * MIB})
+    records = records()
+    send(topics.bootstrap, *job.inputs, codec, records)
+    relay_within(job, 16 * MIB, kill_at=len(records) // 2)
+    job.assert_exactly_once(len(records))
+    drop_topics(job)
+
+
+def test_one_record_batch_of_400_mb_fills_a_table_within_a_pod(new_case, topics, database):
+    database.run("CREATE TABLE t (id int PRIMARY KEY, text text)")
+    job = new_case({"in": 1}, **{"output.database": database.address, "output.table": "t", "output.table.key": "id",
+                                 "output.create.topics": "true"})
+    send(topics.bootstrap, *job.inputs, "zstd-java", numbered(100_000, 4000))
+    relay_within(job, 128 * MIB - BESIDE)
+    assert database.rows("SELECT count(*), min(id), max(id), min(length(text)) FROM t") == [(100_000, 0, 99_999, 4000)]
 
 
 @pytest.mark.parametrize("mode", ["idempotent", "transactional"])
