@@ -3,14 +3,33 @@
 #include "base/clock.h"
 #include "base/log.h"
 
+#include <inttypes.h>
 #include <stdatomic.h>
-#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 
-enum { LOG_EVERY_MS = 3600000, RECENT_MS = 30000 };
+enum {
+    LOG_EVERY_MS = 3600000,
+    RECENT_MS = 30000,
+    NEXT_ANSWER_MS = 1000, /* from the end of one wait until the next one is known */
+    HELD_MS_MAX = 180000,  /* librdkafka repeats its report sooner */
+    /* With Kafka's defaults, a quota's window is between these lengths. */
+    WINDOW_S_MIN = 10,
+    WINDOW_S_MAX = 12,
+};
 
 /* CLOCK_MONOTONIC; 0 = never. By rd_kafka_type_t: producers write, the others read. */
 static _Atomic int64_t logged_ms[2];
 static _Atomic int64_t exceeded_ms, producer_exceeded_ms, fetches_held_until_ms;
+
+/* The record that the job waits for. Main thread. */
+static struct {
+    char topic[256];
+    int32_t partition;
+    char text[512];
+    int64_t told_ms, logged_ms; /* CLOCK_MONOTONIC; 0 = there is none */
+} held;
 
 static void on_throttle(rd_kafka_t *client, const char *broker, int32_t broker_id, int wait_ms,
                         void *opaque)
@@ -58,5 +77,43 @@ int64_t client_quota_producer_exceeded_ms(void)
 
 bool client_quota_holds_fetches(void)
 {
-    return fetches_held_until_ms > 0 && clock_monotonic_ms() < fetches_held_until_ms;
+    return fetches_held_until_ms > 0 &&
+           clock_monotonic_ms() < fetches_held_until_ms + NEXT_ANSWER_MS;
+}
+
+void client_quota_tell_record(const rd_kafka_message_t *event)
+{
+    char *broker; /* after a blank */
+    int64_t excess_s = (strtoll(rd_kafka_message_errstr(event), &broker, 10) + 999) / 1000;
+    /* The broker tells neither the quota nor the batch's size. But the excess gives their ratio. */
+    int64_t tenths = (excess_s + WINDOW_S_MAX) * 10 / WINDOW_S_MIN;
+
+    snprintf(held.topic, sizeof(held.topic), "%s", rd_kafka_topic_name(event->rkt));
+    held.partition = event->partition;
+    snprintf(held.text, sizeof(held.text),
+             "a quota holds back %s[%" PRId32 "] offset %" PRId64
+             ": raise consumer_byte_rate to %" PRId64 ".%" PRId64 " times its value",
+             held.topic, held.partition, event->offset, tenths / 10, tenths % 10);
+    held.told_ms = clock_monotonic_ms();
+    if (held.logged_ms > 0 && held.told_ms - held.logged_ms < LOG_EVERY_MS) {
+        return;
+    }
+    held.logged_ms = held.told_ms;
+    log_warning("%s. A broker sends a record batch only whole, and this one is larger than what "
+                "the quota leaves to this job in its window, by default %d s. Nothing is lost, and "
+                "the job continues by itself then. To see the quotas: kafka-configs.sh "
+                "--bootstrap-server%s --describe --entity-type clients (or users, or both)",
+                held.text, WINDOW_S_MIN, broker);
+}
+
+const char *client_quota_held_record(void)
+{
+    return held.told_ms > 0 && clock_monotonic_ms() - held.told_ms < HELD_MS_MAX ? held.text : NULL;
+}
+
+void client_quota_forget_record(const char *topic, int32_t partition)
+{
+    if (held.told_ms > 0 && held.partition == partition && strcmp(held.topic, topic) == 0) {
+        held.told_ms = held.logged_ms = 0;
+    }
 }

@@ -376,7 +376,8 @@ void source_reading_end_after(struct source_reading *reading, int64_t offset, in
     reading->done = false;
 }
 
-/* The quota may be another broker's, so it excuses a silence only for a while. */
+/* The quota may be another broker's, so it excuses a silence only for a while. But no fresh
+ * consumer would get a record that is known to be held back. */
 static bool is_held_by_quota(struct source_reading *reading)
 {
     const int64_t now_ms = clock_monotonic_ms();
@@ -385,7 +386,8 @@ static bool is_held_by_quota(struct source_reading *reading)
         reading->held_arrivals = reading->arrivals;
         reading->held_since_ms = now_ms;
     }
-    return client_quota_holds_fetches() && now_ms - reading->held_since_ms < QUOTA_MS_MAX;
+    return client_quota_held_record() != NULL ||
+           (client_quota_holds_fetches() && now_ms - reading->held_since_ms < QUOTA_MS_MAX);
 }
 
 /* No record came. Either the position has passed offsets without records, which may be all that the

@@ -17,6 +17,7 @@
 #include "base/log.h"
 #include "base/mem.h"
 #include "kafka/client.h"
+#include "kafka/client_quota.h"
 
 #include <assert.h>
 #include <inttypes.h>
@@ -237,9 +238,10 @@ static void raise_seen(struct source_partition *partition, int64_t offset)
     }
 }
 
-/* An event in the queue. With trouble the messages after it must not be used. */
+/* An event in the queue. With trouble the messages after it must not be used. `is_last`: nothing
+ * was taken after it. */
 static bool take_event(struct source_partition *partition, const rd_kafka_message_t *event,
-                       struct err *err)
+                       bool is_last, struct err *err)
 {
     const char *text = rd_kafka_message_errstr(event);
     enum err_kind kind = client_errors_kind(event->err);
@@ -259,6 +261,12 @@ static bool take_event(struct source_partition *partition, const rd_kafka_messag
     if (event->err == RD_KAFKA_RESP_ERR__INCONSISTENT) {
         partition->trouble = SOURCE_OTHER_TOPIC;
         set_text(partition, mem_text("another topic has its name"));
+        return true;
+    }
+    if (event->err == RD_KAFKA_RESP_ERR_THROTTLING_QUOTA_EXCEEDED) {
+        if (is_last && rd_kafka_queue_length(partition->queue) == 0) { /* else it is outdated */
+            client_quota_tell_record(event);
+        }
         return true;
     }
     if (client_errors_is_missing(event->err)) {
@@ -332,7 +340,7 @@ static bool sort_out(struct source_partition *partition, int64_t until,
 
         if (event && usable) {
             note_handed_out(partition, messages, below);
-            fine = take_event(partition, message, err);
+            fine = take_event(partition, message, i + 1 == count, err);
         }
         if (event || !usable || !is_new(partition, message)) {
             rd_kafka_message_destroy(message);
@@ -388,6 +396,9 @@ static bool take_fetched(struct source_partition *partition, int64_t until,
         }
         if (count <= 0) {
             return true;
+        }
+        if (messages[count - 1]->err != RD_KAFKA_RESP_ERR_THROTTLING_QUOTA_EXCEEDED) {
+            client_quota_forget_record(partition->topic, partition->partition);
         }
         partition->taken_count += (size_t)count;
         for (ssize_t i = 0; i < count; i++) {

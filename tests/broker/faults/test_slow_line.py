@@ -6,8 +6,8 @@ import time
 
 import pytest
 
-from job import MODES
-from job_status import LISTEN, await_told
+from job import MODES, noise
+from job_status import LISTEN, await_not_told, await_told
 from orders import OrdersJob
 from proxy import Api, delay
 from service import wait_until
@@ -88,6 +88,50 @@ def test_the_wait_that_a_consumer_quota_announces_is_no_silence(new_job, topics)
     log = job.service.log()
     assert "because it reads more than a quota allows" in log and "nothing came" not in log, log
     job.assert_exactly_once(6000)
+
+
+def feed_noise(job, partition, size):
+    """A record batch of its own."""
+    job.topics("produce", records=[{"topic": next(iter(job.inputs)), "partition": partition, "value": noise(size)}])
+
+
+def test_a_record_that_a_quota_never_lets_pass_is_named_and_comes_with_the_advised_quota(new_job, topics):
+    job = new_job(settings={"http.listen": LISTEN})
+    job.feed(30, style="plain")
+    feed_noise(job, 1, 900_000)
+    topics("quota", client=job.name, quota="consumer_byte_rate", rate=50_000)
+    job.service.start()
+    held = f"a quota holds back {job.name}-in[1] offset 10: raise consumer_byte_rate to "
+    factor = float(job.service.await_log(re.escape(held) + r"([\d.]+) times", 120)[1])
+    assert 1.8 <= factor <= 2.2
+    await_told(job.service, held, ready=False)
+    topics("quota", client=job.name, quota="consumer_byte_rate", rate=int(50_000 * factor))
+    job.await_relayed(31)
+    await_not_told(job.service, held)
+    job.service.stop()
+    job.assert_exactly_once(31)
+    assert "nothing came" not in job.service.log(), job.service.log()
+
+
+def test_under_a_quota_partitions_take_turns_and_no_record_counts_as_held_back(new_job, topics):
+    """The quota allows 500 kB in its window, which is less than one partition's part of a response. One batch takes
+    most of the window."""
+    job = new_job(settings={"consumer.max.partition.fetch.bytes": 1 << 20, "consumer.fetch.max.bytes": 8 << 20})
+    for turn in range(60):
+        job.feed(30, first=30 * turn, size=1000, style="plain")
+    feed_noise(job, 1, 400_000)
+    topics("quota", client=job.name, quota="consumer_byte_rate", rate=50_000)
+    job.service.start("--until-end")
+    job.await_relayed(1)
+    seen = set()
+    while job.service.running():
+        seen.add(tuple(job.output_ends().values()))
+        time.sleep(0.2)
+    assert job.service.wait() == 0, job.service.log_tail()
+    job.assert_exactly_once(1801)
+    assert any(min(ends) > 50 and sum(ends) < 1200 for ends in seen), f"not all within two windows: {sorted(seen)}"
+    log = job.service.log()
+    assert "holds back" not in log and "nothing came" not in log, log
 
 
 def test_after_a_quota_a_recovery_waits_longer_for_the_last_request(new_job, peer, proxied):
