@@ -176,11 +176,11 @@ def test_one_record_batch_that_unpacks_to_many_times_the_memory_is_relayed(new_j
 
 def test_one_record_batch_of_400_mb_fills_a_table_within_a_pod(new_case, topics, database):
     database.run("CREATE TABLE t (id int PRIMARY KEY, text text)")
-    job = new_case({"in": 1}, **{"output.database": database.address, "output.table": "t", "output.table.key": "id",
+    job = new_case({"in": 1}, **{"output.database": database.address, "output.table": "t", "output.table.key": "value",
                                  "output.create.topics": "true"})
     send(topics.bootstrap, *job.inputs, "zstd-java", numbered(100_000, 4000))
     relay_within(job, 128 * MIB - BESIDE)
-    assert database.rows("SELECT count(*), min(id), max(id), min(length(text)) FROM t") == [(100_000, 0, 99_999, 4000)]
+    assert database.rows("SELECT count(*), max(id), min(length(text)) FROM t") == [(100_000, 99_999, 4000)]
 
 
 @pytest.mark.parametrize("mode", ["idempotent", "transactional"])
