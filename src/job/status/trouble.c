@@ -47,6 +47,8 @@ static void describe_cause(const struct job *job, char text[TROUBLE_TEXT_SIZE])
     client_recent_trouble(text, TROUBLE_TEXT_SIZE);
     if (job->status->still.replicas[0] != '\0') {
         snprintf(text, TROUBLE_TEXT_SIZE, "%s", job->status->still.replicas);
+    } else if (client_quota_held_record() != NULL) {
+        snprintf(text, TROUBLE_TEXT_SIZE, "%s", client_quota_held_record());
     }
 }
 
@@ -59,7 +61,7 @@ static bool stands_still(const struct job *job)
 
 static bool waits_for_brokers(const struct job *job)
 {
-    if (stands_still(job) || job->reader.silent_count > 0) {
+    if (stands_still(job) || job->reader.silent_count > 0 || client_quota_held_record() != NULL) {
         return true; /* they take nothing, or give nothing */
     }
     if (!job->status->started || job->active.phase == PHASE_PLANNED) {
