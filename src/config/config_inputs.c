@@ -20,7 +20,11 @@ bool config_inputs_check_pattern(const char *pattern, struct err *err)
         regfree(&regex);
         return true;
     }
-    regerror(code, &regex, why, sizeof(why));
+    pattern_error(code, &regex, why, sizeof(why));
+    if (code == REG_ESIZE) {
+        return err_set(err, ERR_SETTINGS, 0, "the regular expression '%s': %s", TEXT_SHOWN(pattern),
+                       why);
+    }
     return err_set(err, ERR_SETTINGS, 0,
                    "'%s' isn't a regular expression: %s. (A comma ends it, and begins the next "
                    "topic)",

@@ -87,8 +87,9 @@ static bool match_count_groups(const char *match, size_t *count_out, struct err 
     const int code = pattern_compile(match, 0, &regex, &odd);
 
     if (code != 0) {
-        regerror(code, &regex, why, sizeof(why));
-        return err_set(err, ERR_SETTINGS, 0, "it isn't a regular expression: %s", why);
+        pattern_error(code, &regex, why, sizeof(why));
+        return err_set(err, ERR_SETTINGS, 0, "%s%s",
+                       code == REG_ESIZE ? "" : "it isn't a regular expression: ", why);
     }
     *count_out = regex.re_nsub;
     regfree(&regex);

@@ -68,7 +68,7 @@ static regex_t *regexp_new(sqlite3_context *context, const char *pattern)
     char *words;
 
     if (code != 0) {
-        regerror(code, regex, why, sizeof(why));
+        pattern_error(code, regex, why, sizeof(why));
         free(regex);
     } else if (odd != NULL) {
         snprintf(why, sizeof(why),
