@@ -1,5 +1,6 @@
-/* The sample is one batch, unless it has empty lines or is larger than batch.max.bytes. The time of
- * a batch is the latest timestamp so far, so that the same sample always gives the same answer. */
+/* The sample is one batch, unless it has empty lines, is larger than batch.max.bytes, or is too
+ * much for a run. The time of a batch is the latest timestamp so far, so that the same sample always
+ * gives the same answer. */
 #include "check/trial.h"
 
 #include "base/buffer.h"
@@ -23,6 +24,7 @@
 enum {
     REGISTRY_MS = 5000, /* somebody waits for the answer */
     LINE_MIB_MAX = 256,
+    SHRINK_FACTOR = 4,
 };
 
 static const struct patience PATIENCE = {.timeout_ms = REGISTRY_MS};
@@ -340,6 +342,13 @@ static bool trial_mend(struct trial *trial, struct err *err)
         bad_records_set_aside(trial->config, trial->ledger, trial->pipeline, &trial->run, err)) {
         return true;
     }
+    if (batch_run_is_too_large(&trial->run, err)) {
+        log_notice("%s; trying a smaller batch", err->text);
+        pipeline_forget_records(trial->pipeline, &trial->run, &trial->records);
+        trial->run.limit = trial->records.count =
+            (trial->records.count + SHRINK_FACTOR - 1) / SHRINK_FACTOR;
+        return true;
+    }
     if (err->kind != ERR_NONE || trial->run.outcome != RUN_NEEDS_DDL) {
         return false;
     }
@@ -354,8 +363,8 @@ static bool run_batch(struct trial *trial, struct err *err)
 {
     trial->run.limit = trial->records.count;
     trial->run.lines = trial->lines;
-    trial->run.memory_max = trial->config->memory_max_bytes + ledger_scratch_memory();
-    batch_run_drop_asides(&trial->run);
+    trial->run.memory_max = pipeline_memory_max(
+        trial->config->memory_max_bytes + ledger_scratch_memory(), &trial->records);
     serde_join(trial->serde, &trial->run);
     while (!run_once(trial, err)) {
         if (!trial_mend(trial, err)) {
@@ -373,6 +382,24 @@ static bool run_batch(struct trial *trial, struct err *err)
     print_database_rows(trial);
     trial->read += (int64_t)trial->records.count;
     trial->rows_changed += trial->run.rows_changed;
+    return true;
+}
+
+/* Runs all records that were read. What run_batch leaves of them comes in further batches. */
+static bool run_batches(struct trial *trial, struct err *err)
+{
+    struct records *records = &trial->records;
+
+    for (size_t left = records->count; left > 0;) {
+        if (!run_batch(trial, err)) {
+            return false;
+        }
+        pipeline_forget_records(trial->pipeline, &trial->run, records);
+        left -= records->count;
+        memmove(records->items, records->items + records->count, left * sizeof(*records->items));
+        memmove(trial->lines, trial->lines + records->count, left * sizeof(*trial->lines));
+        records->count = 2 * records->count < left ? 2 * records->count : left;
+    }
     return true;
 }
 
@@ -394,14 +421,15 @@ static void sum_up(const struct trial *trial)
 
 static bool run_all(struct trial *trial, struct err *err)
 {
-    do {
+    for (bool has_records = true; has_records;) {
         if (!read_batch(trial, err)) {
             return false;
         }
-        if (trial->records.count > 0 && !run_batch(trial, err)) {
+        has_records = trial->records.count > 0;
+        if (!run_batches(trial, err)) {
             return false;
         }
-    } while (trial->records.count > 0);
+    }
     return trial->batch.range_count > 0 ||
            err_set(err, ERR_FAILED, 0,
                    "standard input has no records: kcat -C -J writes them as they are needed");

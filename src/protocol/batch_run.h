@@ -11,9 +11,7 @@
 #include "protocol/outbox.h"
 
 /* The end of the message when a run passes `memory_max`. */
-#define BATCH_RUN_NEEDS_MEMORY                                                                     \
-    "needs more memory than memory.max.bytes: raise it, or set a smaller batch.max.bytes, then "   \
-    "start again"
+#define BATCH_RUN_NEEDS_MEMORY "needs more memory than memory.max.bytes"
 
 /* A large batch may take so many times the bytes of a usual one, and the time. */
 enum { BATCH_RUN_LARGE_FACTOR = 4 };
@@ -33,6 +31,9 @@ enum run_outcome {
     RUN_NEEDS_LATER_EVENTS, /* of a retry: see `later` */
 };
 
+/* The limit that a run has passed. Such a run fails with ERR_CONTENT. */
+enum run_excess { EXCESS_NONE, EXCESS_MEMORY, EXCESS_TIME };
+
 struct batch_run {
     const struct batch *batch;
     struct records *records;    /* sorted */
@@ -46,7 +47,7 @@ struct batch_run {
     bool is_large;              /* in a backlog of random keys */
     bool two_clusters;          /* an output may have an input's name */
     int64_t time_ms;            /* batch_time(), and the outputs' default timestamp */
-    int64_t memory_max;         /* bytes that SQLite may have meanwhile; 0 = no limit */
+    int64_t memory_max;         /* bytes for SQLite, and as many for the outbox; 0 = no limit */
     int64_t sort_bytes;         /* to write the ledger's rows in key order; 0 = they aren't */
     bool (*stopped)(void *);    /* asked now and then while a statement runs; NULL = never */
     void *stopped_arg;
@@ -67,6 +68,8 @@ struct batch_run {
     size_t forced;
 
     enum run_outcome outcome;
+    enum run_excess excess;
+    double load;           /* SQLite's use of its CPU time or memory, whichever is more: 0 to 1 */
     struct outbox *outbox; /* gets the output records, and the rows for the database */
     int64_t rows_changed;  /* in the user's tables */
     size_t last;       /* the record that a statement read last: if it failed, mostly the cause */
@@ -77,6 +80,13 @@ struct batch_run {
 static inline bool batch_run_is_sample(const struct batch_run *run)
 {
     return run->lines != NULL;
+}
+
+/* The run has failed with `err`, and may succeed with fewer records (S5, the smaller batch). A
+ * single record that passes a limit is a bad record. */
+static inline bool batch_run_is_too_large(const struct batch_run *run, const struct err *err)
+{
+    return err->kind == ERR_CONTENT && run->excess != EXCESS_NONE && run->records->count > 1;
 }
 
 /* For a caller that rolls back by returning false. False: the outcome isn't RUN_DONE, and `err` is

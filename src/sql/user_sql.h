@@ -62,9 +62,9 @@ char *user_sql_read_tables(const struct user_sql *sql);
 void user_sql_close(struct user_sql *sql);
 
 /* [txn] Runs the statements that aren't CREATE, in order. What an earlier run has left in `run` is
- * forgotten. ERR_CONTENT: one has failed, with file, line and SQLite's words. ERR_DECISION: it took
- * too long, or too much memory. ERR_STOPPED: `stopped` has ended it. Others are the ledger's. After
- * a failure the transaction must be rolled back. */
+ * forgotten. ERR_CONTENT: one has failed, with file, line and SQLite's words, or has passed a limit
+ * (`excess`). ERR_DECISION: no record is the cause. ERR_STOPPED: `stopped` has ended it. Others are
+ * the ledger's. After a failure the transaction must be rolled back. */
 MUST_CHECK bool user_sql_run(struct user_sql *sql, struct batch_run *run, struct err *err);
 
 #endif

@@ -40,7 +40,7 @@ struct user_sql {
     struct batch_run *run;     /* NULL between runs */
     struct input_record *last; /* that `batch` gave last: its bytes needn't be copied */
     bool was_default_topic;    /* the last row of this run for `output` named no topic */
-    int64_t until_ms;          /* CLOCK_MONOTONIC: when the run has taken too long */
+    int64_t began_cpu_ms;      /* the thread's CPU time at the beginning of the run */
     bool is_stopped;           /* else a statement that was interrupted took too long */
     struct user_sql_json *json;
 };
@@ -229,6 +229,9 @@ bool user_sql_is_ours(const char *table);
  * and memory. */
 void user_sql_enter_run(struct user_sql *sql, struct batch_run *run);
 void user_sql_leave_run(struct user_sql *sql);
+
+/* During a run: the part of its CPU time that it has used. */
+double user_sql_time_used(const struct user_sql *sql);
 
 /* During a run: runs a statement to its end. Errors are those of user_sql_run. */
 MUST_CHECK bool user_sql_step(struct user_sql *sql, const struct user_statement *statement,

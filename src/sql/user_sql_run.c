@@ -1,31 +1,53 @@
 /* Runs the user's statements over a batch. */
 #include "sql/user_sql_internal.h"
 
-#include "base/clock.h"
+#include "base/failpoint.h"
 
 #include <assert.h>
 #include <stdio.h>
+#include <time.h>
 
-enum { RUN_MS_MAX = 30000 }; /* the SQL of one batch */
+enum { RUN_CPU_MS_MAX = 30000 }; /* the SQL of one batch */
+
+/* A busy machine, a slow disk or a frozen process is no fault of the SQL. */
+static int64_t thread_cpu_ms(void)
+{
+    struct timespec used = {0};
+
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+    return (int64_t)used.tv_sec * 1000 + used.tv_nsec / 1000000;
+}
+
+double user_sql_time_used(const struct user_sql *sql)
+{
+    const int64_t most_ms =
+        failpoint_deadline(RUN_CPU_MS_MAX) * (sql->run->is_large ? BATCH_RUN_LARGE_FACTOR : 1);
+
+    return (double)(thread_cpu_ms() - sql->began_cpu_ms) / (double)most_ms;
+}
 
 void user_sql_enter_run(struct user_sql *sql, struct batch_run *run)
 {
     assert(sql->ledger->in_transaction);
     /* A library without memory statistics (SQLITE_CONFIG_MEMSTATUS) ignores this in silence. */
     sqlite3_hard_heap_limit64(run->memory_max);
+    sqlite3_memory_highwater(true);
     sql->run = run;
     sql->last = NULL;
     sql->was_default_topic = false;
     sql->is_stopped = false;
-    sql->until_ms =
-        clock_monotonic_ms() + (int64_t)RUN_MS_MAX * (run->is_large ? BATCH_RUN_LARGE_FACTOR : 1);
+    sql->began_cpu_ms = thread_cpu_ms();
     sql->phase = USER_SQL_RUNNING; /* SQLite may compile a statement again */
 }
 
 void user_sql_leave_run(struct user_sql *sql)
 {
     struct batch_run *run = sql->run;
+    const double time_used = user_sql_time_used(sql);
+    const double memory_used =
+        run->memory_max > 0 ? (double)sqlite3_memory_highwater(false) / (double)run->memory_max : 0;
 
+    run->load = time_used > memory_used ? time_used : memory_used;
     if (sql->last != NULL) {
         run->last = (size_t)(sql->last - run->records->items);
     }
@@ -57,17 +79,19 @@ bool user_sql_step_fail(struct user_sql *sql, const struct user_statement *state
         if (sql->is_stopped) {
             return err_set(err, ERR_STOPPED, 0, "asked to stop while %s ran", sql->file);
         }
-        why = "takes longer than 30 s for one batch: make it faster (an index, a smaller "
-              "batch.max.records), then start again";
+        why = "needs more than 30 s of CPU time";
+        sql->run->excess = EXCESS_TIME;
         break;
     case SQLITE_NOMEM:
         why = BATCH_RUN_NEEDS_MEMORY;
+        sql->run->excess = EXCESS_MEMORY;
         break;
     default:
         return user_sql_error(sql, ERR_CONTENT, statement->text, err);
     }
     snprintf(sql->refusal, sizeof(sql->refusal), "%s", why);
-    return user_sql_error(sql, ERR_DECISION, statement->text, err);
+    return user_sql_error(sql, code == SQLITE_CORRUPT_INDEX ? ERR_DECISION : ERR_CONTENT,
+                          statement->text, err);
 }
 
 bool user_sql_step(struct user_sql *sql, const struct user_statement *statement, struct err *err)

@@ -78,6 +78,15 @@ bool plan_next_at_once(const struct runtime *runtime, enum limited_by limited)
     return limited == LIMITED_RECORDS || limited == LIMITED_MEMORY;
 }
 
+/* `records_max`: 0 = no limit. */
+static void split_limit_records(struct rate_split *split, int64_t records_max)
+{
+    if (records_max > 0 && (split->records_max == 0 || records_max < split->records_max)) {
+        split->records_max = records_max;
+        split->records_max_yields = false;
+    }
+}
+
 struct rate_split plan_split(const struct planner *planner, const struct rate_estimate *estimate,
                              int64_t started_ms)
 {
@@ -94,11 +103,8 @@ struct rate_split plan_split(const struct planner *planner, const struct rate_es
         .records_max_yields = !config_row_is_set(config, "batch.max.records"),
     };
 
-    if (planner->records_max > 0 &&
-        (split.records_max == 0 || planner->records_max < split.records_max)) {
-        split.records_max = planner->records_max;
-        split.records_max_yields = false;
-    }
+    split_limit_records(&split, planner->records_max);
+    split_limit_records(&split, planner->run_records_max);
     return split;
 }
 

@@ -35,11 +35,18 @@ struct bad_search {
     struct ledger *ledger;
     struct pipeline *pipeline;
     struct batch_run *run;
-    size_t from;    /* where the part begins */
-    bool fails;     /* the last run */
-    struct err why; /* … of the last one that failed */
-    bool is_lost;   /* a statement has also undone what earlier parts had left */
+    size_t from;      /* where the part begins */
+    bool fails;       /* the last run */
+    struct err why;   /* … of the last one that failed */
+    const char *cure; /* … and what helps against that */
+    bool is_lost;     /* a statement has also undone what earlier parts had left */
     uint32_t aside_count;
+};
+
+static const char *const CURES[] = {
+    [EXCESS_NONE] = "fix the SQL",
+    [EXCESS_MEMORY] = "raise memory.max.bytes",
+    [EXCESS_TIME] = "make the SQL faster, as with an index",
 };
 
 /* Runs the pipeline over the part up to `until`, instead of what was run since the part began. */
@@ -59,12 +66,13 @@ static bool try_until(struct bad_search *search, size_t until, struct err *err)
     search->run->limit = until;
     search->fails = !pipeline_process(search->pipeline, search->run, &why) ||
                     !batch_run_is_done(search->run, &why);
-    if (search->fails && why.kind != ERR_CONTENT) {
+    if (search->fails && (why.kind != ERR_CONTENT || batch_run_is_too_large(search->run, &why))) {
         *err = why;
         return false;
     }
     if (search->fails) {
         search->why = why;
+        search->cure = CURES[search->run->excess];
     }
     return true;
 }
@@ -244,8 +252,8 @@ static bool set_aside(struct bad_search *search, size_t bad, struct err *err)
         batch_run_force_aside(run, bad, search->why.text);
     } else {
         err_set(err, ERR_DECISION, search->why.cause,
-                "%s; the first record that causes it is %s: fix the SQL, %s", search->why.text,
-                name, advice);
+                "%s; the first record that causes it is %s: %s, %s", search->why.text, name,
+                search->cure, advice);
         err_about(err, bad_records_origin(run, bad).topic);
     }
     free(name);
@@ -268,8 +276,8 @@ static bool search_all(struct bad_search *search, struct err *err)
         is_there = !search->fails && bad < until && records->items[bad].fate != RECORD_GIVEN_UP;
         if (!is_there && search->from == 0) {
             return err_set(err, ERR_DECISION, search->why.cause,
-                           "%s; it fails without any record, too: fix the SQL, then start again",
-                           search->why.text);
+                           "%s; it fails without any record, too: %s, then start again",
+                           search->why.text, search->cure);
         }
         if (!is_there || (search->is_lost && search->from > 0)) {
             break; /* the parts aren't like batches: only the first record is certain */
@@ -289,10 +297,15 @@ static bool search_all(struct bad_search *search, struct err *err)
 bool bad_records_set_aside(const struct config *config, struct ledger *ledger,
                            struct pipeline *pipeline, struct batch_run *run, struct err *err)
 {
-    struct bad_search search = {
-        .ledger = ledger, .pipeline = pipeline, .run = run, .fails = true, .why = *err};
+    struct bad_search search = {.ledger = ledger,
+                                .pipeline = pipeline,
+                                .run = run,
+                                .fails = true,
+                                .why = *err,
+                                .cure = CURES[run->excess]};
     int64_t time_ms = run->time_ms;
-    bool ok = ledger_begin(ledger, err) && search_all(&search, err);
+    bool ok =
+        !batch_run_is_too_large(run, err) && ledger_begin(ledger, err) && search_all(&search, err);
 
     if (ok) {
         tell_of_more(config, run, search.aside_count);

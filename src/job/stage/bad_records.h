@@ -9,7 +9,7 @@
 /* pipeline_run has failed with ERR_CONTENT (`err`), and the transaction was rolled back. Finds the
  * records that cause it. True: they are set aside (on.bad.record, or because a person has given
  * them up), so run the pipeline again. It may fail once more, with other records. ERR_DECISION: a
- * person must fix the SQL, or decide about a record. */
+ * person must fix the SQL, or decide about a record. ERR_CONTENT: batch_run_is_too_large. */
 MUST_CHECK bool bad_records_set_aside(const struct config *config, struct ledger *ledger,
                                       struct pipeline *pipeline, struct batch_run *run,
                                       struct err *err);

@@ -1,5 +1,6 @@
 #include "job/stage/pipeline.h"
 
+#include "base/clamp.h"
 #include "base/log.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -19,7 +20,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-enum { SQL_MIB_MAX = 1000 }; /* SQLite takes no more either */
+enum {
+    SQL_MIB_MAX = 16,
+    RECORD_COPIES_MAX = 4, /* such as a field of it, an expression's result, the row, its index */
+};
 
 /* ---- the text ---- */
 
@@ -335,8 +339,34 @@ static void warn_of_framing(const struct batch_run *run)
     }
 }
 
+int64_t pipeline_memory_max(int64_t usual_bytes, const struct records *records)
+{
+    int64_t largest = 0;
+
+    for (size_t i = 0; i < records->count; i++) {
+        const struct input_record *record = &records->items[i];
+
+        largest =
+            clamp(record->key.size + record->value.size + record->headers.size, largest, INT64_MAX);
+    }
+    return usual_bytes + RECORD_COPIES_MAX * largest;
+}
+
+void pipeline_forget_records(struct pipeline *pipeline, struct batch_run *run,
+                             struct records *records)
+{
+    output_table_drop(pipeline->table);
+    batch_run_drop_asides(run);
+    free(records->texts);
+    records->texts = NULL;
+    for (size_t i = 0; i < records->count; i++) {
+        records->items[i].fate = RECORD_IN_BATCH;
+    }
+}
+
 bool pipeline_process(struct pipeline *pipeline, struct batch_run *run, struct err *err)
 {
+    run->excess = EXCESS_NONE;
     return pipeline->table != NULL ? output_table_run(pipeline->table, run, err)
                                    : user_sql_run(pipeline->sql, run, err);
 }

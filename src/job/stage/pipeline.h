@@ -51,9 +51,18 @@ const struct rows *pipeline_shape(const struct pipeline *pipeline);
 /* Where a row goes that names no topic; the caller frees it. NULL: each row must name one. */
 char *pipeline_default_topic(const struct config *config);
 
+/* A run's `memory_max`: `usual_bytes`, and room for some copies of the largest record. That record
+ * is in memory already, and no smaller batch would help it. */
+int64_t pipeline_memory_max(int64_t usual_bytes, const struct records *records);
+
+/* Before records leave a batch that isn't committed: forgets all that refers to them by their
+ * index. No record is set aside afterwards. */
+void pipeline_forget_records(struct pipeline *pipeline, struct batch_run *run,
+                             struct records *records);
+
 /* [txn] Runs the SQL or output.table. The outbox gets the output records and rows, then the dead
  * letters. Without an error, run->outcome tells whether the run is done. ERR_CONTENT: roll back,
- * and see job/stage/bad_records.h. */
+ * and see batch_run_is_too_large and job/stage/bad_records.h. */
 MUST_CHECK bool pipeline_run(const struct config *config, struct ledger *ledger,
                              struct pipeline *pipeline, struct batch_run *run, struct err *err);
 

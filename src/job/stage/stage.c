@@ -7,6 +7,7 @@
  *          ├ output.table needs a new table or column: rolled back, the DDL is run, again
  *          ├ a table's key changes: rolled back, the batch ends before that event, again
  *          ├ ledger.topic can't take so many pages: rolled back, the batch ends earlier, again
+ *          ├ the run needs too much memory or time: the same (stage_shrink.c)
  *          ├ a statement fails: rolled back, the records that cause it are looked for; they are set
  *          │ aside and the pipeline runs again, or the job stops (on.bad.record)
  *          └ somebody asks the job to stop while the pipeline runs: rolled back
@@ -228,6 +229,8 @@ static bool staging_run(struct staging *staging, struct err *err)
     staging->run.records = &active->records;
     staging->run.outbox = &active->outbox;
     staging->run.limit = active->records.count;
+    staging->run.memory_max = pipeline_memory_max(
+        job->runtime.config->memory_max_bytes + stage_cache_bytes(job), &active->records);
     staging->run.is_retry = staging->retry != NULL;
     free(staging->partitions);
     staging->partitions = stage_count_partitions(job, &staging->run.batch->definition);
@@ -287,7 +290,6 @@ struct staging *staging_new(struct job *job)
         .is_large = job->has_large_batches,
         .two_clusters = job->runtime.config->two_clusters,
         .time_ms = clock_wall_ms(&job->runtime.clock),
-        .memory_max = job->runtime.config->memory_max_bytes + stage_cache_bytes(job),
         .sort_bytes = stage_sort_bytes(job),
         .stopped = is_stopped,
         .stopped_arg = &job->runtime.loop,
@@ -360,7 +362,10 @@ static bool staging_mend(struct staging *staging, stage_table_creator *create, s
     struct patience patience = stage_patience(job);
 
     if (staging->fitting_records > 0) {
-        staging_cut_to_pages(staging, err);
+        log_info("%s, too many for one transaction on ledger.topic: it keeps %zu of %zu records",
+                 err->text, staging->fitting_records, job->active.records.count);
+        staging_cut_to(staging, staging->fitting_records);
+        staging->fitting_records = 0;
         return true;
     }
     if (staging->unknown.count > 0) {
@@ -371,6 +376,10 @@ static bool staging_mend(struct staging *staging, stage_table_creator *create, s
     }
     if (err->kind == ERR_CONTENT && bad_records_set_aside(job->runtime.config, job->runtime.ledger,
                                                           job->pipeline, &staging->run, err)) {
+        return true;
+    }
+    if (batch_run_is_too_large(&staging->run, err)) {
+        staging_shrink(staging, err);
         return true;
     }
     if (err->kind == ERR_DECISION && staging->run.stopped_by > 0 &&
@@ -405,11 +414,13 @@ static bool staging_commit(struct staging *staging, stage_table_creator *create,
     bool syncs_later = !is_in_memory(staging);
 
     for (;;) {
-        bool is_committed =
+        bool is_committed;
+
+        staging_isolate_suspect(staging);
+        is_committed =
             syncs_later
                 ? runtime_transaction_unsynced(&job->runtime, staging_transaction, staging, err)
                 : runtime_transaction(&job->runtime, staging_transaction, staging, err);
-
         if (is_committed) {
             break;
         }
@@ -461,6 +472,7 @@ static void staging_finish(struct staging *staging)
     staging_warn_of_kept(staging);
     retry_tell(staging->retry);
     stage_size_next(job);
+    staging_grow(staging);
     if (staging->runs_pipeline) {
         job->planner.quiet_ms = staging->is_idle ? -1 : clock_now_ms(&job->runtime.clock);
     }

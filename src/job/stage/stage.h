@@ -121,6 +121,18 @@ struct page_limit {
     int64_t input_bytes; /* of records that the next batch may read; 0 = no limit */
 };
 
+/* ── stage_shrink.c ──────────────────────────────────────────────────────────────────────────── */
+
+/* S5, the smaller batch. The planner has the number of records. Nothing of it is stored. */
+struct run_limit {
+    int batches_left; /* until the limit ends; 0 = there is none */
+
+    /* The suspect: the record that the last failed run was working on. */
+    char topic[ERR_TOPIC_SIZE];
+    int32_t partition;
+    int64_t offset;
+};
+
 /* ── stage_next.c: the next batch, while one is delivered ────────────────────────────────────── */
 
 struct next_batch {

@@ -1,6 +1,6 @@
 /* Reads the input of a batch that is staged, and makes its plan end where the records in memory do.
- * That is earlier than planned if batch.max.bytes is reached, or if a table's key changes. The
- * ledger hasn't got the plan yet, so the next batch simply takes the rest. */
+ * That is earlier than planned if a limit is reached, or if a table's key changes. The ledger
+ * hasn't got the plan yet, so the next batch simply takes the rest. */
 #include "job/stage/stage_internal.h"
 
 #include "base/mem.h"
@@ -71,7 +71,7 @@ void staging_cut_before(struct staging *staging, const size_t *ends)
     for (size_t i = 0; i < batch->range_count; i++) {
         until[i] = ends[i] == SIZE_MAX ? batch->ranges[i].until : batch->ranges[i].from;
     }
-    batch_run_drop_asides(&staging->run);
+    pipeline_forget_records(staging->job->pipeline, &staging->run, records);
     for (size_t i = 0; i < records->count; i++) {
         struct input_record record = records->items[i];
 
@@ -82,13 +82,39 @@ void staging_cut_before(struct staging *staging, const size_t *ends)
             until[record.range] = record.offset + 1;
             staging->epochs[record.range] = record.leader_epoch;
         }
-        record.fate = RECORD_IN_BATCH;
         records->items[kept++] = record;
     }
     records->count = kept;
     cut(staging, until);
     staging_count_records(staging);
     free(until);
+}
+
+void staging_cut_to(struct staging *staging, size_t kept)
+{
+    struct active_batch *active = &staging->job->active;
+    const size_t count = active->records.count;
+    size_t first = 0;
+    size_t *ends;
+
+    if (staging->retry != NULL) {
+        pipeline_forget_records(staging->job->pipeline, &staging->run, &active->records);
+        retry_cut(staging->retry, &active->records, kept);
+        later_events_deinit(&staging->retry->later);
+        later_events_init(&staging->retry->later, &active->records);
+        active->plan.limited_by = LIMITED_MEMORY;
+        return;
+    }
+    ends = mem_array(active->plan.range_count, sizeof(*ends));
+    for (size_t i = 0; i < active->plan.range_count; i++) {
+        const size_t next = first + records_count_range(&active->records, i);
+        const size_t end = first + next * kept / count - first * kept / count;
+
+        ends[i] = end == next ? SIZE_MAX : end;
+        first = next;
+    }
+    staging_cut_before(staging, ends);
+    free(ends);
 }
 
 bool staging_load(struct staging *staging, struct err *err)

@@ -22,6 +22,7 @@ struct staging {
 
     size_t record_bytes;    /* stage_pages.c: the mean size of a record; 0 = unknown */
     size_t fitting_records; /* … and how many the batch may keep; 0 = all */
+    int shrinks;            /* stage_shrink.c: how often the batch was too large */
 
     bool *reached; /* for each output known when the pipeline ran: a row goes there */
     size_t reached_count;
@@ -58,6 +59,21 @@ void staging_count_records(struct staging *staging);
 /* `ends`: as output_table_batch_ends gives them. The next batch reads the rest again. */
 void staging_cut_before(struct staging *staging, const size_t *ends);
 
+/* Keeps so many records, at least one: the same part of each range, or the first ones of a
+ * retry. */
+void staging_cut_to(struct staging *staging, size_t kept);
+
+/* ---- stage_shrink.c ---- */
+
+/* After batch_run_is_too_large and the rollback: this batch and the next ones get smaller. */
+void staging_shrink(struct staging *staging, const struct err *why);
+
+/* Before a run: the batch ends before the suspect, or has only that record. */
+void staging_isolate_suspect(struct staging *staging);
+
+/* The run is committed: the next batches may get larger again. */
+void staging_grow(const struct staging *staging);
+
 /* ---- stage_memory.c ---- */
 
 /* The size of SQLite's cache; 0 = the ledger's own is enough. */
@@ -81,9 +97,6 @@ void stage_size_next(struct job *job);
  * than ledger.topic takes in time. */
 MUST_CHECK bool staging_check_pages(struct staging *staging, struct err *err);
 
-/* After that failure and the rollback. The next batch reads the other records again. */
-void staging_cut_to_pages(struct staging *staging, const struct err *why);
-
 /* ---- stage_drift.c ---- */
 
 /* [txn] After a run of output.table that has succeeded: alerts if a topic has grown, or may have
@@ -104,6 +117,9 @@ struct retry {
 
 /* The batch's last range, or a new one after it: the records come sorted. */
 struct range *retry_add_range(struct batch *batch, uint32_t input, int32_t partition);
+
+/* The records after the first `count` wait for a later batch. */
+void retry_cut(struct retry *retry, struct records *records, size_t count);
 
 /* The range's partition, from the range's first record up to where the job is. `is_needed` false
  * gives an empty span. */

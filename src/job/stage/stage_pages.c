@@ -10,12 +10,9 @@
 #include "job/stage/stage_internal.h"
 
 #include "base/clamp.h"
-#include "base/log.h"
-#include "base/mem.h"
 #include "ledger/ledger_pages.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 
 enum {
     TIMEOUT_PART = 4,
@@ -81,27 +78,4 @@ bool staging_check_pages(struct staging *staging, struct err *err)
             clamp((int64_t)(fitting * (double)staging->record_bytes), INPUT_BYTES_MIN, INT64_MAX);
     }
     return true;
-}
-
-/* Each range keeps the same part of its records, which are sorted by range. */
-void staging_cut_to_pages(struct staging *staging, const struct err *why)
-{
-    const struct active_batch *active = &staging->job->active;
-    const size_t count = active->records.count;
-    const size_t kept = staging->fitting_records;
-    size_t *ends = mem_array(active->plan.range_count, sizeof(*ends));
-    size_t first = 0;
-
-    log_info("%s, too many for one transaction on ledger.topic: it keeps %zu of %zu records",
-             why->text, kept, count);
-    for (size_t i = 0; i < active->plan.range_count; i++) {
-        const size_t next = first + records_count_range(&active->records, i);
-        const size_t end = first + next * kept / count - first * kept / count;
-
-        ends[i] = end == next ? SIZE_MAX : end;
-        first = next;
-    }
-    staging_cut_before(staging, ends);
-    staging->fitting_records = 0;
-    free(ends);
 }

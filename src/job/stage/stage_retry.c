@@ -314,17 +314,14 @@ bool stage_retry_load_records(struct job *job,
     return ledger_retry_load(job->runtime.ledger, LEDGER_RETRY_WANTED, take, arg, err);
 }
 
-/* The records after the first `count` wait for a later batch. */
-static void loading_cut(struct loading *loading, size_t count)
+void retry_cut(struct retry *retry, struct records *records, size_t count)
 {
-    const struct input_record *last = &loading->records->items[count - 1];
-    struct batch *from = &loading->retry->from;
+    const struct input_record *last = &records->items[count - 1];
 
-    loading->records->count = count;
-    loading->retry->count = count;
-    loading->is_full = true;
-    from->range_count = last->range + 1;
-    from->ranges[last->range].until = last->offset + 1;
+    records->count = count;
+    retry->count = count;
+    retry->from.range_count = last->range + 1;
+    retry->from.ranges[last->range].until = last->offset + 1;
 }
 
 static bool loading_translate(struct loading *loading, struct job *job, struct err *err)
@@ -347,7 +344,8 @@ static bool loading_translate(struct loading *loading, struct job *job, struct e
             return false;
         }
         if (batch_load_is_overfull(&loader)) {
-            loading_cut(loading, i + 1);
+            retry_cut(loading->retry, records, i + 1);
+            loading->is_full = true;
         }
     }
     return true;

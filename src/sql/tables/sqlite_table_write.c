@@ -56,6 +56,7 @@ static sqlite3_stmt *writer_statement(const struct sqlite_writer *writer,
     sqlite3_stmt **statement = &writer->table->statements[which];
     enum user_sql_phase phase = sql->phase;
     char *text;
+    int code;
 
     if (*statement != NULL) {
         return *statement;
@@ -63,8 +64,11 @@ static sqlite3_stmt *writer_statement(const struct sqlite_writer *writer,
     text = sqlite_statement_text(writer, which);
     sql->refusal[0] = '\0';
     sql->phase = USER_SQL_RUNNING; /* the table's triggers are the user's */
-    if (sqlite3_prepare_v3(sql->ledger->db, text, -1, SQLITE_PREPARE_PERSISTENT, statement, NULL) !=
-        SQLITE_OK) {
+    code =
+        sqlite3_prepare_v3(sql->ledger->db, text, -1, SQLITE_PREPARE_PERSISTENT, statement, NULL);
+    if (code == SQLITE_NOMEM && sql->run != NULL) {
+        user_sql_step_fail(sql, &(struct user_statement){0}, code, err);
+    } else if (code != SQLITE_OK) {
         user_sql_error(sql, ERR_SETTINGS, (struct sql_piece){0}, err);
     }
     sql->phase = phase;
