@@ -1,6 +1,7 @@
-/* glibc's regcomp has no limits. It recurses for each nested group, and copies what a count repeats.
- * Its memory grows with the square of the choices, and its time doubles with each ambiguous way to
- * match nothing. So a pattern is measured first. At the limits, regcomp needs 100 to 200 MiB. */
+/* glibc's regcomp has no limits. It recurses for each nested group, and copies what a count
+ * repeats. Its memory grows with the square of the choices, and its time doubles with each
+ * ambiguous way to match nothing. So a pattern is measured first. At the limits, regcomp needs 100
+ * to 200 MiB. */
 #include "base/pattern.h"
 
 #include "base/clamp.h"

@@ -1,6 +1,6 @@
 /* The sample is one batch, unless it has empty lines, is larger than batch.max.bytes, or is too
- * much for a run. The time of a batch is the latest timestamp so far, so that the same sample always
- * gives the same answer. */
+ * much for a run. The time of a batch is the latest timestamp so far, so that the same sample
+ * always gives the same answer. */
 #include "check/trial.h"
 
 #include "base/buffer.h"

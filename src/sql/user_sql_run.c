@@ -44,8 +44,11 @@ void user_sql_leave_run(struct user_sql *sql)
 {
     struct batch_run *run = sql->run;
     const double time_used = user_sql_time_used(sql);
+    const int64_t kept = sqlite3_memory_used(); /* the cache and the schema: no batch's doing */
     const double memory_used =
-        run->memory_max > 0 ? (double)sqlite3_memory_highwater(false) / (double)run->memory_max : 0;
+        run->memory_max > kept
+            ? (double)(sqlite3_memory_highwater(false) - kept) / (double)(run->memory_max - kept)
+            : 0;
 
     run->load = time_used > memory_used ? time_used : memory_used;
     if (sql->last != NULL) {

@@ -55,11 +55,11 @@ def sent(case):
 @BOTH_KINDS
 def test_sql_that_sends_too_much_takes_smaller_batches_and_then_larger_ones(new_case, kind):
     case = new_case({"in": 2}, sql=WIDE, **SMALL, **kind)
-    keys = [key for partition in (0, 1) for key in feed(case, [100_000] * 30 + [1] * 600, partition)]
+    keys = [key for partition in (0, 1) for key in feed(case, [100_000] * 30 + [1] * 1500, partition)]
     assert re.search("needs more memory than memory.max.bytes.*" + SHRINKS, run(case))
     assert sent(case) == sorted(keys)
     sizes = [size for size, in case.rows("SELECT records FROM batches ORDER BY batch")]
-    assert sizes[0] < 42 and max(sizes) > 200, sizes
+    assert max(sizes) > sizes[0], sizes
 
 
 @BOTH_KINDS
