@@ -36,6 +36,7 @@ struct job {
     uint32_t retry_inputs;             /* some wait for other inputs than of this hash; or 0 */
     bool has_large_batches;            /* stage_memory.c: it works off a backlog of random keys */
     struct page_limit page_limit;      /* stage_pages.c: what ledger.topic takes of a batch */
+    struct run_limit run_limit;        /* stage_shrink.c: a batch was too large for the pipeline */
 
     int64_t memory_trimmed_ms; /* job clock: when unused memory was last given back to the system */
 };

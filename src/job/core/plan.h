@@ -35,6 +35,7 @@ struct planner {
     /* A member's batch was too large for one transaction: so many records at most; 0 = none was
      * (G10, the batch in memory; D6, the batch that is too large). */
     int64_t records_max;
+    int64_t run_records_max; /* the same for a pipeline's limits (S5, the smaller batch) */
 
     /* plan_ends.c */
     struct ends ends;              /* as last asked */
