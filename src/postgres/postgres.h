@@ -119,6 +119,7 @@ struct postgres_fault {
     size_t line;
     /* It may come from a value that is invalid for its column, but doesn't name the column. */
     bool may_be_value;
+    char state[6];          /* its SQLSTATE */
     bool is_duplicate;      /* of a key */
     bool has_met_duplicate; /* it was, or any error before it */
     /* It had the catch-all SQLSTATE XX000. That gives ERR_DECISION, but poolers also use it for

@@ -13,7 +13,7 @@ static bool writer_find_column(struct postgres_writer *writer, struct bytes line
     struct buffer array = {0};
     struct bytes rest = line;
     struct err why;
-    bool ok = true;
+    bool ok = postgres_write_roll_back(writer, &why);
 
     (void)rows_take_value(&rest);
     for (size_t i = 0; ok && i < writer->width; i++) {
@@ -40,7 +40,7 @@ static bool writer_find_column(struct postgres_writer *writer, struct bytes line
     err_set(err, ERR_CONTENT, why.cause, "%s (column %s)", why.text,
             writer->maps[postgres_fault(writer->postgres)->line - 1].column->name);
     text_clean(err->text, sizeof(err->text));
-    return postgres_write_roll_back(writer->postgres, err);
+    return postgres_write_abort(writer, err);
 }
 
 static const char *writer_zero_advice(const struct postgres_writer *writer, size_t index,

@@ -216,6 +216,7 @@ bool postgres_refuse(struct postgres *postgres, const PGresult *result, struct e
     }
     kind = error_kind(result, column[0] != '\0');
     postgres->fault.limit_met = kind == ERR_TEMPORARY ? error_limit(result) : POSTGRES_LIMIT_NONE;
+    snprintf(postgres->fault.state, sizeof(postgres->fault.state), "%s", state);
     postgres->fault.may_be_transient = strcmp(state, "XX000") == 0;
     postgres->fault.is_duplicate = strcmp(state, "23505") == 0;
     postgres->fault.has_met_duplicate |= postgres->fault.is_duplicate;

@@ -198,7 +198,7 @@ static void round_row_set_rank(const struct postgres_writer *writer, struct roun
     }
 }
 
-static bool column_map_may_refuse(const struct column_map *map, struct bytes value, char flag)
+bool column_map_may_refuse(const struct column_map *map, struct bytes value, char flag)
 {
     if (value.size >= 0) {
         return value.size > map->size_max;

@@ -121,5 +121,5 @@ bool postgres_partitions_choose_upserts(struct postgres_writer *writer, struct e
     writer->method = upserts < writer->count ? WRITE_MERGE : WRITE_UPSERT;
     free(merges.items);
     /* If PostgreSQL can't read some key, all rows stay merges, and that one is refused later. */
-    return ok || postgres_write_roll_back(writer->postgres, err);
+    return ok || postgres_write_abort(writer, err);
 }

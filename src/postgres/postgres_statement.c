@@ -28,9 +28,9 @@ struct lists {
     bool may_update;
 };
 
-/* `at`: the number in the value's name, as in c1. For an `interval day`, 3 is three days. A cast
- * would read three seconds, and cut them off; json_to_record reads a text as COPY does. */
-static void add_cast(struct buffer *text, const struct column *column, size_t at)
+/* For an `interval day`, 3 is three days. A cast would read three seconds, and cut them off;
+ * json_to_record reads a text as COPY does. */
+void statement_add_cast(struct buffer *text, const struct column *column, size_t at)
 {
     if (column->kind == COLUMN_INTERVAL && strchr(column->cast, ' ') != NULL) {
         strbuf_add(text, "(SELECT c FROM json_to_record(json_build_object('c', c%zu)) AS r (c %s))",
@@ -54,7 +54,7 @@ static void add_source(struct buffer *text, const struct postgres_writer *writer
         if (column != NULL) {
             strbuf_add(&arrays, ", unnest($%zu) AS c%zu", parameter++, i + 1);
             strbuf_add(text, ", ");
-            add_cast(text, column, i + 1);
+            statement_add_cast(text, column, i + 1);
             strbuf_add(text, " AS %s", column->sql_name);
         }
     }

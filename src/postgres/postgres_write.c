@@ -2,16 +2,8 @@
  * the rounds of rounds.h. These statements are pipelined: none waits for the one before it.
  *
  * All rows are tried first, those of many tables in one pipeline. Each table has a savepoint. If
- * PostgreSQL refuses a table's rows, it skips the rest of the pipeline. Then chunks of these rows
- * are tried, in their order, each under a savepoint:
- *
- *     a chunk fails ─► its beginning is tried: up to the row that the error names, or half of it
- *     ─► … ─► a chunk of one row fails: the row is refused ─► the next chunk begins after it
- *
- * So a row is refused only by its own error, with the rows before it in the table. ON CONFLICT may
- * be left out until the first failure, and that one refuses no row.
- *
- * Each chunk is a round trip, and has `rows_max` rows at most. */
+ * PostgreSQL refuses a table's rows, it skips the rest of the pipeline. Then postgres_search.c
+ * tries *chunks* of these rows. Each chunk is a round trip, and has `rows_max` rows at most. */
 #include "postgres/postgres_writer.h"
 
 #include "base/failpoint.h"
@@ -23,34 +15,32 @@ enum {
     STATEMENT_BYTES = 256 << 10, /* PostgreSQL writes these while the next ones are made */
 };
 
-/* One attempt to write a range of the writer's rows. */
-struct chunk {
-    struct postgres_writer *writer;
-    size_t *sent; /* for each statement sent: its row's index, if it had just one; else SIZE_MAX */
-    size_t sent_count;
-    /* After a failure. */
-    size_t named;      /* index of the row that seems to be the cause; SIZE_MAX = unknown */
-    bool may_be_value; /* postgres_fault.may_be_value */
-};
-
 bool postgres_write_anew(struct postgres *postgres, bool is_immediate, struct err *err)
 {
     return postgres_runf(postgres, err, "ROLLBACK TO rows; %sSAVEPOINT chunk",
                          is_immediate ? "SET CONSTRAINTS ALL IMMEDIATE; " : "");
 }
 
-bool postgres_write_roll_back(struct postgres *postgres, struct err *err)
+bool postgres_write_abort(struct postgres_writer *writer, const struct err *err)
 {
-    struct err trouble;
+    writer->is_aborted = true;
+    return err->kind == ERR_CONTENT || err->kind == ERR_DECISION;
+}
 
-    if (err->kind != ERR_CONTENT && err->kind != ERR_DECISION) {
-        return false;
-    }
-    if (!postgres_run(postgres, mem_text("ROLLBACK TO chunk"), &trouble)) {
-        *err = trouble;
-        return false;
-    }
-    return true;
+const char *postgres_write_begin(struct postgres_writer *writer)
+{
+    const bool is_due = writer->is_aborted;
+
+    writer->is_aborted = false;
+    return is_due ? "ROLLBACK TO chunk" : "RELEASE chunk; SAVEPOINT chunk";
+}
+
+bool postgres_write_roll_back(struct postgres_writer *writer, struct err *err)
+{
+    const bool is_due = writer->is_aborted;
+
+    writer->is_aborted = false;
+    return !is_due || postgres_run(writer->postgres, mem_text("ROLLBACK TO chunk"), err);
 }
 
 /* ---- a chunk by COPY ---- */
@@ -62,8 +52,7 @@ static bool chunk_copy(struct chunk *chunk, size_t from, size_t until, struct er
     struct bytes unread = {.at = all->at, .size = (int64_t)all->size};
     struct buffer text = {0};
     char *copy = statement_copy(writer);
-    bool ok =
-        postgres_run(writer->postgres, mem_print("RELEASE chunk; SAVEPOINT chunk; %s", copy), err);
+    bool ok = postgres_runf(writer->postgres, err, "%s; %s", postgres_write_begin(writer), copy);
 
     assert(writer->rows != NULL || from == 0);
     for (size_t at = from; ok && at < until; at++) {
@@ -104,6 +93,10 @@ static bool chunk_send_command(struct chunk *chunk, const char *command, struct 
 
 static bool chunk_send_savepoint(struct chunk *chunk, struct err *err)
 {
+    if (chunk->writer->is_aborted) {
+        chunk->writer->is_aborted = false;
+        return chunk_send_command(chunk, "ROLLBACK TO chunk", err);
+    }
     return chunk_send_command(chunk, "RELEASE chunk", err) &&
            chunk_send_command(chunk, "SAVEPOINT chunk", err);
 }
@@ -298,10 +291,14 @@ static void writer_take_answer(void *arg, size_t statement)
 static bool chunk_run(struct chunk *chunk, size_t from, size_t until, struct err *err)
 {
     struct postgres *postgres = chunk->writer->postgres;
+    bool ok = true;
 
     chunk->sent_count = 0;
-    if (chunk_send_savepoint(chunk, err) && chunk_send_rounds(chunk, from, until, err) &&
-        postgres_finish_rows(postgres, writer_take_answer, chunk->writer, err)) {
+    for (size_t at = from, end; ok && at < until; at = end) {
+        end = chunk->step > 0 && until - at > chunk->step ? at + chunk->step : until;
+        ok = chunk_send_savepoint(chunk, err) && chunk_send_rounds(chunk, at, end, err);
+    }
+    if (ok && postgres_finish_rows(postgres, writer_take_answer, chunk->writer, err)) {
         return true;
     }
     chunk->may_be_value =
@@ -336,10 +333,10 @@ static bool writer_copies(const struct postgres_writer *writer)
     }
     return def->postgres.order == ORDER_KEPT ||
            (def->postgres.order == ORDER_FREE &&
-            (!writer_is_small(writer) || writer->from->has_failed));
+            (!writer_is_small(writer) || writer->from->has_failed || def->postgres.has_refused));
 }
 
-static bool chunk_try(struct chunk *chunk, size_t from, size_t until, struct err *err)
+bool chunk_try(struct chunk *chunk, size_t from, size_t until, struct err *err)
 {
     assert(from < until && until <= chunk->writer->count);
     assert(chunk->writer->method != WRITE_PARTITIONED);
@@ -349,92 +346,11 @@ static bool chunk_try(struct chunk *chunk, size_t from, size_t until, struct err
                                         : chunk_run(chunk, from, until, err);
 }
 
-static bool chunk_refuse(const struct chunk *chunk, const struct round_row *planned,
-                         struct err *err)
-{
-    struct postgres_writer *writer = chunk->writer;
-    struct bytes line = writer->lines[planned->row];
-
-    return postgres_bad_value_find(writer, line, chunk->may_be_value, err) &&
-           err->kind == ERR_CONTENT &&
-           writer->from->refused(writer->from->arg, planned->row, line, err);
-}
-
 /* ---- all rows ---- */
 
-/* Where a round trip ends that should have the rows up to `until`. */
-static size_t chunk_limit_end(const struct postgres_rows *rows, size_t from, size_t until)
+size_t chunk_limit_end(const struct postgres_rows *rows, size_t from, size_t until)
 {
     return rows->rows_max > 0 && until - from > rows->rows_max ? from + rows->rows_max : until;
-}
-
-struct search {
-    size_t at;      /* the rows before it are written, or refused */
-    size_t fails;   /* if above `at`: some row from `at` to before this one is refused */
-    size_t named;   /* the row that the error has named; it may be the wrong one */
-    size_t size;    /* of the next chunk, when no failure is known */
-    size_t after;   /* the index after the last refused row */
-    size_t retried; /* the index after the last row that had a second try */
-};
-
-static size_t search_next_end(const struct search *search, size_t count)
-{
-    size_t at = search->at;
-
-    if (search->fails <= at) {
-        return search->size < count - at ? at + search->size : count;
-    }
-    if (search->named >= at && search->named < search->fails) {
-        return search->named > at ? search->named : at + 1;
-    }
-    return at + (search->fails - at + 1) / 2;
-}
-
-static bool writer_search(struct chunk *chunk, struct err *err)
-{
-    struct postgres_writer *writer = chunk->writer;
-    struct search search = {.size = writer->count,
-                            .fails = writer->from->has_failed ? writer->count : 0,
-                            .named = writer->from->named};
-
-    while (search.at < writer->count) {
-        size_t until =
-            chunk_limit_end(writer->from, search.at, search_next_end(&search, writer->count));
-
-        if (chunk_try(chunk, search.at, until, err)) {
-            search.size *= search.fails <= search.at && search.size < writer->count ? 2 : 1;
-            search.at = until;
-            continue;
-        }
-        if (!postgres_write_roll_back(writer->postgres, err)) {
-            return false;
-        }
-        if (writer->rows == NULL) {
-            postgres_writer_read_rows(writer);
-        }
-        if (writer->method == WRITE_INSERT) {
-            writer->method = WRITE_UPSERT;
-            continue;
-        }
-        if (until - search.at > 1) {
-            search.fails = until;
-            search.named = chunk->named;
-            continue;
-        }
-        /* Another transaction may have inserted the row's key at the same moment. It has committed
-         * by now, so a second try finds that row, and updates it. */
-        if (writer_has_key(writer) && postgres_fault(writer->postgres)->is_duplicate &&
-            search.retried != until) {
-            search.fails = search.retried = until;
-            continue;
-        }
-        if (!chunk_refuse(chunk, &writer->rows[search.at], err)) {
-            return false;
-        }
-        /* Size the next chunk by the gap between the last two refused rows. */
-        search = (struct search){.at = until, .size = until - search.after, .after = until};
-    }
-    return true;
 }
 
 /* Runs the usual statements without any row, so that PostgreSQL checks them and the permissions. */
@@ -454,7 +370,8 @@ static bool writer_copies_unread(const struct postgres_writer *writer)
 {
     const struct postgres_rows *from = writer->from;
 
-    return from->rows->are_plain && !from->has_failed && writer_copies(writer) &&
+    return from->rows->are_plain && !from->has_failed && !from->def->postgres.has_refused &&
+           writer_copies(writer) &&
            chunk_limit_end(from, 0, from->rows->count) == from->rows->count &&
            (from->left_out == NULL || memchr(from->left_out, 1, from->rows->count) == NULL);
 }
@@ -462,7 +379,6 @@ static bool writer_copies_unread(const struct postgres_writer *writer)
 bool postgres_write(struct postgres *postgres, const struct postgres_rows *rows, struct err *err)
 {
     struct postgres_writer writer = {.postgres = postgres, .def = rows->def, .from = rows};
-    struct chunk chunk = {.writer = &writer};
     bool ok = postgres_writer_init(&writer, err);
 
     if (ok && writer_copies_unread(&writer)) {
@@ -475,10 +391,9 @@ bool postgres_write(struct postgres *postgres, const struct postgres_rows *rows,
     } else if (ok) {
         ok = (writer.method != WRITE_PARTITIONED ||
               postgres_partitions_choose_upserts(&writer, err)) &&
-             writer_search(&chunk, err);
+             postgres_search(&writer, err);
     }
     postgres_writer_deinit(&writer);
-    free(chunk.sent);
     return ok;
 }
 
@@ -522,7 +437,7 @@ static bool pipelined_send(struct pipelined *pipelined, struct err *err)
     bool ok = true;
 
     pipelined->rows += table->rows->count;
-    if (table->def == NULL || table->has_other_mapping ||
+    if (table->def == NULL || table->def->postgres.has_refused || table->has_other_mapping ||
         chunk_limit_end(table, 0, pipelined->rows) < pipelined->rows) {
         return true;
     }
@@ -574,7 +489,9 @@ bool postgres_write_pipelined(struct postgres *postgres, struct postgres_rows *t
         size_t statement = postgres_fault(postgres)->line;
         size_t failed = *written_out = pipelined_find(&pipelined, statement);
 
-        ok = statement > 0 && failed < pipelined.count && postgres_write_roll_back(postgres, err);
+        ok = statement > 0 && failed < pipelined.count &&
+             (err->kind == ERR_CONTENT || err->kind == ERR_DECISION) &&
+             postgres_run(postgres, mem_text("ROLLBACK TO chunk"), err);
         if (ok) {
             tables[failed].has_failed = statement > pipelined.spans[failed].head;
             tables[failed].named = pipelined.chunk.sent[statement - 1];

@@ -1,6 +1,8 @@
 /* Shared by the files that write rows:
  *
- *     postgres_write.c       which rows are refused
+ *     postgres_write.c       how rows are sent
+ *     postgres_search.c      which rows are refused
+ *     postgres_suspects.c    which rows break a constraint
  *     postgres_bad_value.c   which of a row's values is the cause
  *     postgres_partitions.c  which rows need only their own partition
  *     postgres_lines.c       what the rows are
@@ -98,6 +100,14 @@ struct arrays {
     bool may_erase;    /* one of the rows has FLAG_MAYBE_TOAST */
 };
 
+/* Of postgres_suspects.c. Zero = there are none. */
+struct suspects {
+    struct cause *causes;
+    uint32_t cause_count;
+    uint32_t *of_rows; /* for each of `lines`: the number of its cause, from 1 on; 0 = none */
+    size_t next;       /* of `lines`: postgres_suspects_refuse has dealt with those before it */
+};
+
 struct postgres_writer {
     struct postgres *postgres;
     struct table_def *def;
@@ -122,6 +132,9 @@ struct postgres_writer {
     bool has_updates;  /* rows_is_update of some row, and WARN_UPDATE_WITHOUT_ROW is due */
     bool needs_trying; /* STATEMENT_READ may not show that a row is refused */
 
+    struct suspects suspects;
+    bool is_aborted; /* the next statement must be ROLLBACK TO chunk */
+
     char *statements[STATEMENTS]; /* each is made at its first use */
     struct arrays arrays;
     struct buffer unescaped, converted, flags;
@@ -139,9 +152,50 @@ static inline bool writer_needs_merge(const struct postgres_writer *writer)
 
 /* ---- postgres_write.c ---- */
 
-/* After an error that may be a row's fault: undoes the chunk. `err` stays, unless this fails. An
- * ERR_DECISION shows whose fault it is once the row is tried by itself. */
-MUST_CHECK bool postgres_write_roll_back(struct postgres *postgres, struct err *err);
+/* One attempt to write a range of the writer's rows. */
+struct chunk {
+    struct postgres_writer *writer;
+    size_t *sent; /* for each statement sent: its row's index, if it had just one; else SIZE_MAX */
+    size_t sent_count;
+    size_t step; /* a savepoint comes after so many rows; 0 = only before the first one */
+    /* After a failure. */
+    size_t named;      /* index of the row that seems to be the cause; SIZE_MAX = unknown */
+    bool may_be_value; /* postgres_fault.may_be_value */
+};
+
+/* Writes the rows from `from` to before `until`. After a failure, call postgres_write_abort. */
+MUST_CHECK bool chunk_try(struct chunk *chunk, size_t from, size_t until, struct err *err);
+
+/* Where a round trip ends that should have the rows up to `until`. */
+size_t chunk_limit_end(const struct postgres_rows *rows, size_t from, size_t until);
+
+/* After an error. True: it may be a row's fault, and the next round trip begins with a rollback to
+ * the last savepoint. An ERR_DECISION shows whose fault it is once the row is tried by itself. */
+MUST_CHECK bool postgres_write_abort(struct postgres_writer *writer, const struct err *err);
+
+/* The statements that begin a round trip: that rollback if one is due, or else a new savepoint. */
+const char *postgres_write_begin(struct postgres_writer *writer);
+
+/* Makes that rollback now, if one is due. */
+MUST_CHECK bool postgres_write_roll_back(struct postgres_writer *writer, struct err *err);
+
+/* ---- postgres_search.c ---- */
+
+/* Writes all rows, and calls postgres_rows.refused for those that PostgreSQL refuses. */
+MUST_CHECK bool postgres_search(struct postgres_writer *writer, struct err *err);
+
+/* ---- postgres_suspects.c ---- */
+
+/* Takes rows that a constraint refuses out of the writer's rows, from `from` on. It may find only
+ * some of them, or none. Call it once at most. */
+MUST_CHECK bool postgres_suspects_find(struct postgres_writer *writer, size_t from,
+                                       struct err *err);
+void postgres_suspects_deinit(struct suspects *suspects);
+
+/* Calls postgres_rows.refused for the rows that were taken out, up to before this index of `lines`.
+ * That keeps all refused rows in their order. `err` stays, unless this fails. */
+MUST_CHECK bool postgres_suspects_refuse(struct postgres_writer *writer, size_t until,
+                                         struct err *err);
 
 /* ---- postgres_bad_value.c ---- */
 
@@ -158,6 +212,9 @@ void postgres_writer_deinit(struct postgres_writer *writer);
 
 /* After that: fills `rows`, and all that depends on their values. */
 void postgres_writer_read_rows(struct postgres_writer *writer);
+
+/* True: the staged value is a null that the column refuses, or may be too long for it. */
+bool column_map_may_refuse(const struct column_map *map, struct bytes value, char flag);
 
 /* ---- postgres_values.c ---- */
 
@@ -201,6 +258,9 @@ MUST_CHECK bool postgres_partitions_choose_upserts(struct postgres_writer *write
  * FLAG_PLACEHOLDER, a merge returns that flag's position, negated. */
 char *statement_text(const struct postgres_writer *writer, enum statement statement);
 char *statement_copy(const struct postgres_writer *writer);
+
+/* Adds a cast of a text to the column's type. `at`: the number in the text's name, as in c1. */
+void statement_add_cast(struct buffer *text, const struct column *column, size_t at);
 
 /* A statement that fails if the first text of $1 is invalid for the column. */
 char *statement_try_column(const struct column *column);

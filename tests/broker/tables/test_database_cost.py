@@ -1,6 +1,7 @@
 """What a batch costs in PostgreSQL: round trips, row versions and rows read. These are counted, never timed."""
 
 import contextlib
+import json
 import re
 import socket
 import struct
@@ -208,3 +209,90 @@ def test_a_field_without_a_column_is_named_when_its_first_value_comes(new_table)
     case.feed((None, {"a": 1, "x": None}), (None, {"a": 2, "x": 3}))
     case.until_end(77)
     assert "no column for these fields: x." in case.service.log()
+
+
+SHOPS = "CREATE TABLE shops (name text PRIMARY KEY); INSERT INTO shops VALUES ('Oslo');"
+TRIGGER = ("CREATE FUNCTION judge() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM nextval('calls');"
+           "IF NEW.cents < 0 THEN RAISE 'negative: %', NEW.cents; END IF; RETURN NEW; END $$; CREATE SEQUENCE calls;"
+           "CREATE TRIGGER judge BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION judge()")
+FAULTS = [({"cents": -1}, "t_cents_check"), ({"code": None}, '"code"'), ({"code": "long"}, "too long"),
+          ({"shop": "Rome"}, "t_shop_fkey"), ({"cents": -1, "code": "long"}, "too long"), ({"cents": -1, "shop": "Rome"}, "t_cents_check")]
+
+
+def write_counted(new_case, database, postgres, records):
+    """Gives the reason of each refused record, in the order of the dead letters, and the round trips of the batch."""
+    with counting_proxy(postgres.port) as (port, transactions):
+        case = new_case({"in": 1}, **{
+            "output.table": "t", "output.create.topics": "true", "on.bad.record": "set-aside",
+            "output.database": f"postgresql://{OWNER}@127.0.0.1:{port}/{database.name}?sslmode=disable&gssencmode=disable"})
+        case.feed(*((str(record["id"]), record) for record in records))
+        case.until_end()
+    reasons = dict(case.rows('SELECT "offset", reason FROM set_aside_records'))
+    offsets = [int(json.loads(value)["input"].rpartition(":")[2]) for _, value in case.read("error")]
+    assert offsets == sorted(reasons)
+    return reasons, max(transactions)
+
+
+@pytest.mark.parametrize("key", ["", "PRIMARY KEY"], ids=["append", "upsert"])
+def test_rows_that_break_the_same_constraints_cost_one_error(new_case, database, postgres, key):
+    """The good rows only look bad: the spaces are cut off, the bytes are fewer letters, and a null passes."""
+    database.run(SHOPS + f"CREATE TABLE t (id int {key}, cents int CHECK (cents >= 0), shop text REFERENCES shops, "
+                         "code varchar(3) NOT NULL CHECK (length(code) < 4))")
+    good = [{}, {"code": "abc   "}, {"code": "äöü"}, {"cents": None, "shop": None}]
+    faults = {n: FAULTS[n // 10 % len(FAULTS)] for n in range(5, 3000, 10)}
+    reasons, trips = write_counted(new_case, database, postgres, [
+        {"id": n, "cents": n, "shop": "Oslo", "code": "a", **(faults[n][0] if n in faults else good[n % 4])} for n in range(3000)])
+    assert sorted(reasons) == sorted(faults)
+    assert [n for n, (_, words) in faults.items() if words not in reasons[n]] == []
+    assert database.rows("SELECT id FROM t ORDER BY id") == [(n,) for n in range(3000) if n not in faults]
+    assert trips < 50
+
+
+@pytest.mark.parametrize(("tables", "bad", "other", "refuses_other"), [
+    pytest.param("CREATE TABLE t (id int, cents int NOT NULL DEFAULT 1 CHECK (coalesce(cents, -1) >= 0), shop text)",
+                 {"cents": -1}, {}, False, id="a default"),
+    pytest.param("CREATE TABLE t (id int, cents numeric(5, 0) CHECK (cents >= 0), shop text)",
+                 {"cents": -1}, {"cents": -0.1}, False, id="rounding"),
+    pytest.param(SHOPS + "CREATE TABLE t (id int, cents int CHECK (cents >= 0), shop text REFERENCES shops);"
+                 "ALTER TABLE t DISABLE TRIGGER ALL", {"cents": -1}, {"cents": 1, "shop": "Rome"}, False, id="a disabled foreign key"),
+    pytest.param(SHOPS + "CREATE TABLE t (id int PRIMARY KEY, cents int, shop text);"
+                 "INSERT INTO t SELECT n, 0, 'Rome' FROM generate_series(7, 199, 10) n; ALTER TABLE t ADD FOREIGN KEY (shop) REFERENCES shops NOT VALID",
+                 {"cents": 1, "shop": "Rome"}, {"cents": 1, "shop": "Rome"}, False, id="an old row without its parent"),
+    pytest.param("CREATE TABLE t (id int, cents int, shop text); CREATE FUNCTION is_there(int) RETURNS bool LANGUAGE sql AS "
+                 "'SELECT $1 = 0 OR EXISTS (SELECT FROM t WHERE id = $1)'; ALTER TABLE t ADD CHECK (is_there(cents));"
+                 "CREATE UNIQUE INDEX ON t (id, cents); ALTER TABLE t ADD PRIMARY KEY (id)",
+                 {"cents": -1}, {"cents": 1}, False, id="a check that reads earlier rows"),
+    pytest.param("CREATE TABLE t (id int, cents int CHECK (cents >= 0), shop text, day date)",
+                 {"cents": -1}, {"cents": -1, "day": "never"}, True, id="an invalid value")])
+def test_a_row_gets_the_error_of_another_one_only_if_it_would_have_that_error(new_case, database, postgres, tables, bad, other,
+                                                                              refuses_other):
+    """Each `other` row follows a `bad` one, and seems to break a constraint, too."""
+    database.run(tables)
+    reasons, _ = write_counted(new_case, database, postgres, [
+        {"id": n, "shop": "Oslo", **{5: bad, 7: other}.get(n % 10, {"cents": 0})} for n in range(200)])
+    assert sorted(reasons) == [n for n in range(200) if n % 10 == 5 or (n % 10 == 7 and refuses_other)]
+    assert len(set(reasons.values())) == 1 + refuses_other
+    assert database.rows("SELECT count(*) FROM t") == [(200 - len(reasons),)]
+
+
+def test_a_triggers_exception_costs_one_round_trip_and_few_rows_are_written_twice(new_case, database, postgres):
+    database.run("CREATE TABLE t (id int, cents int, place serial);" + TRIGGER)
+    bad = [n for n in range(3000) if n % 100 == 53 or n in (1000, 1001, 1002, 2999)]
+    reasons, trips = write_counted(new_case, database, postgres, [{"id": n, "cents": -n if n in bad else n} for n in range(3000)])
+    assert reasons == {n: f"PostgreSQL: negative: {-n}" for n in bad}
+    assert database.rows("SELECT id FROM t ORDER BY place") == [(n,) for n in range(3000) if n not in bad]
+    assert trips < len(bad) + 20
+    assert database.rows("SELECT last_value FROM calls")[0][0] < 3000 * 1.5
+
+
+def test_the_next_batch_looks_for_refused_rows_first_and_keeps_the_table_before(new_case, database, statements):
+    """Three batches for two tables. Only the first batch's rows fail as a whole."""
+    database.run("CREATE TABLE a (id int PRIMARY KEY, v int); CREATE TABLE b (id int PRIMARY KEY, v int CHECK (v >= 0))")
+    case = new_case({"db.public.a": 1, "db.public.b": 1}, **TO_TABLES, **{"output.database": database.address,
+                                                                          "on.bad.record": "set-aside", "batch.max.records": 400})
+    for table in "ab":
+        case.feed(*((str(n), {"v": -1 if n % 10 == 5 else n}) for n in range(600)), topic=f"db.public.{table}")
+    case.until_end()
+    assert database.rows("SELECT (SELECT count(*) FROM a) AS a, count(*) FROM b") == [(600, 540)]
+    assert case.rows("SELECT count(*) FROM set_aside_records") == [(60,)]
+    assert statements().count("violates check constraint") == 1 + 3
