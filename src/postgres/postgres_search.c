@@ -36,8 +36,8 @@ struct search {
     size_t after;      /* the index after the last refused row */
     size_t retried;    /* the index after the last row that had a second try */
     size_t refused;    /* rows so far */
-    bool has_inquired; /* postgres_suspects_find has run */
-    size_t taken_out;  /* by that */
+    size_t taken_out;  /* rows, by postgres_suspects_find */
+    bool has_inquired; /* that has run */
 };
 
 static bool search_names_rows(const struct search *search)

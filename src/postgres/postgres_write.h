@@ -36,7 +36,8 @@ struct postgres_rows {
 
 /* Writes the tables in their order, all in one round trip. Stops before a table that needs
  * postgres_write: it is missing, its partitions must be searched, its rows go by COPY or would
- * exceed `rows_max`, or rows are refused or likely to be. *written_out: the number of tables before it.
+ * exceed `rows_max`, or rows are refused or likely to be. *written_out: the number of tables
+ * before it.
  *
  * `is_last`: no other tables follow. Then, if all are written, it checks the deferred constraints.
  * ERR_CONTENT: one is broken. */
