@@ -253,11 +253,55 @@ static bool set_aside(struct bad_search *search, size_t bad, struct err *err)
     return allowed;
 }
 
+static int refused_compare(const void *a, const void *b)
+{
+    const size_t first = ((const struct batch_aside *)a)->record;
+    const size_t second = ((const struct batch_aside *)b)->record;
+
+    return (first > second) - (first < second);
+}
+
+/* One run of output.table finds all rows whose own values break a constraint. If there are any, the
+ * search ends. A refused record may have stopped that run; the next one meets any other cause. */
+static bool search_in_one_run(struct bad_search *search, struct err *err)
+{
+    struct output_table *table = search->pipeline->table;
+    struct buffer refused = {0};
+    struct batch_aside *asides;
+    size_t count;
+    bool ok;
+
+    if (search->run->batch->definition.on_bad_record == ON_BAD_RECORD_STOP ||
+        !output_table_collect_refused(table, &search->why, &refused)) {
+        return true;
+    }
+    ok = try_until(search, search->run->records->count, err);
+    output_table_collect_refused(table, &search->why, NULL);
+    if (refused.size == 0) {
+        return ok;
+    }
+    ok = ok || err->kind == ERR_DECISION;
+    asides = (void *)refused.at;
+    count = refused.size / sizeof(*asides);
+    qsort(asides, count, sizeof(*asides), refused_compare);
+    for (size_t i = 0; i < count; i++) {
+        err_set(&search->why, ERR_CONTENT, 0, "%s", asides[i].reason);
+        ok = ok && set_aside(search, asides[i].record, err);
+        free(asides[i].reason);
+    }
+    buffer_deinit(&refused);
+    search->fails = false;
+    return ok;
+}
+
 static bool search_all(struct bad_search *search, struct err *err)
 {
     const struct records *records = search->run->records;
     size_t until = records->count;
 
+    if (!search_in_one_run(search, err)) {
+        return false;
+    }
     while (search->fails) {
         size_t bad;
         bool is_there;

@@ -508,6 +508,13 @@ bool output_table_run(struct output_table *table, struct batch_run *run, struct 
     return ok;
 }
 
+bool output_table_collect_refused(struct output_table *table, const struct err *why,
+                                  struct buffer *refused)
+{
+    return table != NULL && table->sqlite != NULL &&
+           sqlite_tables_collect_refused(table->sqlite, why, refused);
+}
+
 const size_t *output_table_batch_ends(const struct output_table *table)
 {
     return table->ends;

@@ -58,6 +58,10 @@ MUST_CHECK bool output_table_run_ddl(struct output_table *table, int64_t wall_ms
 MUST_CHECK bool output_table_run(struct output_table *table, struct batch_run *run,
                                  struct err *err);
 
+/* As sqlite_tables_collect_refused. False for PostgreSQL's tables, and for NULL. */
+bool output_table_collect_refused(struct output_table *table, const struct err *why,
+                                  struct buffer *refused);
+
 /* After RUN_NEEDS_EARLIER_END: for each range the index of the first record to leave out;
  * SIZE_MAX = none. */
 const size_t *output_table_batch_ends(const struct output_table *table);

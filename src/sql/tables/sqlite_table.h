@@ -54,6 +54,12 @@ MUST_CHECK bool sqlite_tables_begin_run(struct sqlite_tables *tables, struct bat
                                         struct err *err);
 void sqlite_tables_end_run(struct sqlite_tables *tables);
 
+/* [txn] A run has failed with `why`. True: a CHECK or a NOT NULL is the cause, and the next run
+ * continues after each row whose own values break one. It adds a struct batch_aside for each to
+ * `refused`. That run must be rolled back. With NULL, runs fail at such a row again. */
+bool sqlite_tables_collect_refused(struct sqlite_tables *tables, const struct err *why,
+                                   struct buffer *refused);
+
 /* ---- sqlite_table_times.c ---- */
 
 /* Before sqlite_table_add: spells MySQL's timestamps as the table has them. */

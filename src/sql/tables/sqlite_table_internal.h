@@ -46,6 +46,7 @@ struct sqlite_tables {
     size_t count;
     void *written; /* a tree of tsearch: names of the rows that this run of a retry has written */
     struct sqlite_sort sort;
+    struct buffer *refused; /* of sqlite_tables_collect_refused; NULL = none are collected */
 };
 
 /* One table, while a row is written. */
@@ -55,6 +56,7 @@ struct sqlite_writer {
     struct table_def *def;
     struct sqlite_table *table;
     void **written;
+    struct buffer *refused;
 };
 
 /* The caller frees it. */

@@ -299,7 +299,12 @@ bool sqlite_tables_flush(struct sqlite_tables *tables, struct err *err)
     for (size_t i = 0; ok && i < count;) {
         if (i + TABLE_ROWS_AT_ONCE <= count && rows_share_statement(tables, &rows[i])) {
             ok = rows_write(tables, &rows[i], cells, err);
-            i += TABLE_ROWS_AT_ONCE;
+            if (ok || tables->refused == NULL || (err->cause & 0xff) != SQLITE_CONSTRAINT) {
+                i += TABLE_ROWS_AT_ONCE;
+            } else { /* the rows before the bad one are written */
+                i += (size_t)sqlite3_changes(tables->sql->ledger->db);
+                ok = row_write(tables, rows[i++], err);
+            }
         } else {
             ok = row_write(tables, rows[i++], err);
         }

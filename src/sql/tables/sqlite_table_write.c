@@ -43,7 +43,8 @@ static struct sqlite_writer writer_begin(struct sqlite_tables *tables, const str
                                   .settings = &tables->targets->config->table,
                                   .def = target->def,
                                   .table = table,
-                                  .written = &tables->written};
+                                  .written = &tables->written,
+                                  .refused = tables->refused};
 }
 
 /* ---- the statements ---- */
@@ -297,6 +298,49 @@ static bool row_may_have_unchanged_toast(const struct row *row, const struct tab
 
 /* An upsert checks NOT NULL before it finds the old row. So a write that leaves some columns
  * unchanged looks the row up first, and uses UPDATE if it exists. */
+static bool error_is_of_values(const struct err *err)
+{
+    return err->kind == ERR_CONTENT &&
+           (err->cause == SQLITE_CONSTRAINT_CHECK || err->cause == SQLITE_CONSTRAINT_NOTNULL);
+}
+
+bool sqlite_tables_collect_refused(struct sqlite_tables *tables, const struct err *why,
+                                   struct buffer *refused)
+{
+    /* A trigger's statement may break a constraint because of earlier rows. */
+    static const char HAS_TRIGGER_SQL[] =
+        "SELECT EXISTS (SELECT 1 FROM (SELECT * FROM sqlite_schema UNION ALL SELECT * FROM "
+        "sqlite_temp_schema) WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE)";
+    const struct targets *targets = tables->targets;
+    bool can = refused != NULL && error_is_of_values(why) && targets->config->table.route == NULL;
+    bool has_trigger = false;
+    struct err ignored; /* the next run meets it again */
+
+    for (size_t i = 0; can && i < targets->count; i++) {
+        can = ledger_ask_if(tables->sql->ledger, &has_trigger, &ignored, HAS_TRIGGER_SQL,
+                            targets->items[i]->name) &&
+              !has_trigger;
+    }
+    tables->refused = can ? refused : NULL;
+    return can;
+}
+
+/* The write of a whole row has failed. True: it is collected, and the run continues. */
+static bool writer_collect(const struct sqlite_writer *writer, const struct err *err)
+{
+    const struct user_sql *sql = writer->sql;
+    struct batch_aside aside;
+
+    if (writer->refused == NULL || !error_is_of_values(err) ||
+        sqlite3_get_autocommit(sql->ledger->db) != 0) {
+        return false;
+    }
+    aside = (struct batch_aside){.record = (size_t)(sql->last - sql->run->records->items),
+                                 .reason = mem_text(err->text)};
+    buffer_put(writer->refused, &aside, sizeof(aside));
+    return true;
+}
+
 static bool writer_write(const struct sqlite_writer *writer, struct row *row, struct err *err)
 {
     const struct table_def *def = writer->def;
@@ -336,7 +380,8 @@ static bool writer_write(const struct sqlite_writer *writer, struct row *row, st
         row_warn_of_no_row(writer->def);
     }
     return writer_run(writer, is_partial && is_there ? TABLE_UPDATE : TABLE_WRITE, row->cells, NULL,
-                      err);
+                      err) ||
+           (row->op == ROW_WRITE && !is_partial && writer_collect(writer, err));
 }
 
 static bool writer_delete(const struct sqlite_writer *writer, struct row *row,

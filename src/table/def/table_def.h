@@ -141,6 +141,7 @@ struct table_in_postgres {
     bool has_children;    /* other tables inherit from it, and aren't its partitions */
     bool shows_xmin;      /* it has this system column, and the job may read it */
     bool is_utc;          /* the session's time zone is UTC */
+    bool has_refused;     /* several rows of the last batch: see postgres_search.c */
     const char *limited;  /* commands that row security limits, as in pg_policy.polcmd; or NULL */
     size_t dropped_count; /* dropped columns, which still count for the limit of columns */
     int64_t id;
