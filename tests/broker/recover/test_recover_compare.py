@@ -226,3 +226,13 @@ def test_events_of_another_kind_of_source_are_refused(drift):
     drift.run_job()
     answer = drift.recover("compare")
     assert answer.code == 78 and "are from mysql" in answer.complaint, answer
+
+
+def test_many_differences_are_looked_up_in_the_index(drift):
+    """Otherwise the whole table is read for each 5,000 of them."""
+    drift.create("t", PLAIN, THREE)
+    drift.run_job()
+    for database, value in (drift.source, "false"), (drift.copy, "i % 20 = 0"):
+        database.run(f"INSERT INTO t SELECT i, ({value})::text FROM generate_series(11, 100010) i; ANALYZE t")
+    assert counts(drift.ask("compare", code=2)["t"]) == (0, 0, 5000)
+    drift.copy.await_rows("SELECT idx_scan >= 5000 FROM pg_stat_user_tables WHERE relname = 't'", [(True,)])
