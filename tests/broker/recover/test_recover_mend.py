@@ -15,6 +15,7 @@ from full import FULL
 from job import noise
 from recover import (content, copy_of, do, finish, kill_in_mid_batch, put_away, put_back, recover, refuse_to_run,
                      refused, run_to_end)
+from service import environment_now, program
 
 KEY = {"partitioner": "key", "inputs": {"in": 3}, "outputs": {"out": 3}}
 
@@ -329,3 +330,13 @@ def test_mend_finds_nothing_wrong_with_a_sql_job_or_after_a_kill(new_job):
         each.service.close_ledger()
         said = recover("mend", each.service.file)
         assert said.code == 0 and "nothing has to be decided" in said.text, said
+
+
+def test_mend_waits_only_once_for_late_requests(new_job, tmp_path):
+    job = begin(new_job)
+    job.service.close_ledger()
+    environment = environment_now()
+    environment["ASAN_OPTIONS"] = environment.get("ASAN_OPTIONS", "") + ":detect_leaks=0"     # that check can't be traced
+    subprocess.run(["strace", "--trace=/nanosleep", f"--output={tmp_path}/sleeps", program("oncesink-recover"), "mend",
+                    job.service.file, "-X", "recovery.settle.ms=123"], check=True, env=environment)
+    assert (tmp_path / "sleeps").read_text().count("tv_nsec=123000000") == 1

@@ -202,6 +202,7 @@ static bool read_again(struct evidence_scan *scan, enum offset_kind end, struct 
     const struct survey_side *outputs = &scan->survey->partitions[SIDE_OUTPUTS];
     int64_t before = scan->evidence.records;
 
+    scan->survey->has_waited = false; /* such a process needs time to show itself */
     survey_settle(scan->survey);
     for (size_t i = 0; i < outputs->count; i++) {
         outputs->items[i].from = outputs->items[i].log[end];

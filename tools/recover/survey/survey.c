@@ -171,7 +171,7 @@ void survey_close_ledger(struct survey *survey)
     ledger_outputs_deinit(&survey->outputs);
     batch_deinit(&survey->batch);
     ledger_skipped_deinit(&survey->skipped);
-    survey->in_doubt = false;
+    survey->in_doubt = survey->has_waited = false;
     ledger_close(survey->ledger);
     survey->ledger = NULL;
 }

@@ -89,6 +89,7 @@ struct survey {
     struct ledger_topic *ledger_topic; /* that we have taken over; NULL = none */
     struct ledger *ledger;             /* NULL = not opened */
     bool stages_batches;               /* a SQL pipeline's tables belong to the ledger's offsets */
+    bool has_waited;                   /* survey_settle, since the ledger was opened */
     bool in_doubt;
     struct batch batch; /* the one in doubt; zero if there is none */
     struct ledger_inputs inputs;
@@ -250,8 +251,9 @@ MUST_CHECK bool survey_has_moved(const struct survey *survey, enum side side, bo
 MUST_CHECK bool survey_take_cluster(const struct survey *survey, enum side side, struct err *err);
 
 /* Waits: a request of a process that has just died may still take effect for so long
- * (R3, the settle wait). */
-void survey_settle(const struct survey *survey);
+ * (R3, the settle wait). No process starts while the ledger is open, so one wait holds for all
+ * steps of mend. */
+void survey_settle(struct survey *survey);
 
 /* ---- logs and records ---- */
 

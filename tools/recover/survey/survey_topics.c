@@ -378,12 +378,15 @@ bool survey_take_cluster(const struct survey *survey, enum side side, struct err
     return id[0] == '\0' || ledger_cluster_put(survey->ledger, side, id, err);
 }
 
-void survey_settle(const struct survey *survey)
+void survey_settle(struct survey *survey)
 {
     int64_t wait_ms = recovery_settle_ms(
         survey->config, topic_metadata_is_replicated(survey->metadata.known[SIDE_OUTPUTS]),
         survey->ledger, CLOCK_SYSTEM.wall_ms(NULL));
     struct timespec nap = {.tv_sec = wait_ms / 1000, .tv_nsec = wait_ms % 1000 * 1000000};
 
-    nanosleep(&nap, NULL);
+    if (!survey->has_waited) {
+        nanosleep(&nap, NULL);
+    }
+    survey->has_waited = survey->ledger != NULL;
 }
