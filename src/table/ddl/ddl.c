@@ -41,11 +41,15 @@ static struct ddl_column *ddl_find(struct ddl *ddl, const char *text, const stru
     if (!dialect_allows_name(dialect, text)) {
         return NULL;
     }
-    name = mem_print("%.*s", (int)dialect_name_size(dialect, text, strlen(text)), text);
+    name = mem_text(text);
+    name[dialect_name_size(dialect, text, strlen(text))] = '\0';
     for (size_t i = 0; i < ddl->count; i++) {
-        if (dialect_is_same_name(dialect, ddl->columns[i].name, name)) {
+        const size_t at = (ddl->next_column + i) % ddl->count;
+
+        if (dialect_is_same_name(dialect, ddl->columns[at].name, name)) {
             free(name);
-            return &ddl->columns[i];
+            ddl->next_column = at + 1;
+            return &ddl->columns[at];
         }
     }
     if (ddl->taken + ddl->count >= dialect->columns_max) {
@@ -75,6 +79,21 @@ static bool value_shows_type(const struct ddl_column *column, yyjson_val *json)
            (text.at != NULL && (column->kind == FIELD_TEXT || !coerce_is_base64(text)));
 }
 
+static const struct field_type *ddl_find_member(struct ddl *ddl, const struct field_type *type,
+                                                const char *name)
+{
+    const struct field_type *member =
+        type != NULL && ddl->next_member < type->count ? &type->members[ddl->next_member] : NULL;
+
+    if (member == NULL || member->name == NULL || strcmp(member->name, name) != 0) {
+        member = field_type_member(type, name);
+    }
+    if (member != NULL && type != NULL) {
+        ddl->next_member = (size_t)(member - type->members) + 1;
+    }
+    return member;
+}
+
 static struct ddl_column *ddl_add(struct ddl *ddl, const struct dialect *dialect,
                                   struct field_map *map, const struct change *change,
                                   const struct change_part *part, yyjson_val *name)
@@ -84,7 +103,7 @@ static struct ddl_column *ddl_add(struct ddl *ddl, const struct dialect *dialect
 
     if (column != NULL) {
         struct field field = {.json = yyjson_obj_iter_get_val(name),
-                              .type = field_type_member(part->type, change_json_name(name))};
+                              .type = ddl_find_member(ddl, part->type, change_json_name(name))};
         const struct field_type *given = cell_given_type(field_map_types(map), text, field.type);
 
         if (given != NULL && (given->kind == FIELD_JSON || !yyjson_is_arr(field.json))) {

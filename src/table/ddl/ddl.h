@@ -17,6 +17,8 @@
 struct ddl {
     struct ddl_column *columns;
     size_t count;
+    size_t next_column;   /* fields mostly keep their order, so a search begins here, */
+    size_t next_member;   /* … and here in the record's type */
     size_t taken;         /* of the dialect's columns_max, by the table as it is */
     bool has_record;      /* the key was taken from a record already */
     bool is_for_columns;  /* the table exists: ALTER TABLE */
