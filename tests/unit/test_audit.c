@@ -35,7 +35,7 @@ static struct audit begin(void)
         audit.batches[i] =
             (struct audit_batch){.records = 2 * SIZE, .offsets_sum = (int64_t)SIZE * (SIZE - 1)};
     }
-    audit_begin_output(&audit, false);
+    audit_begin_output(&audit, 0, false);
     return audit;
 }
 
@@ -45,7 +45,7 @@ static void add(struct audit *audit, int64_t batch, int32_t partition, int64_t o
         .batch = batch, .topic = "in", .partition = partition, .offset = offset};
     struct err err;
 
-    assert_true(audit_add(audit, "out", 0, 100 + offset, &record, &err));
+    assert_true(audit_add(audit, 0, "out", 0, 100 + offset, &record, &err));
 }
 
 /* The offsets from `from` on, up to `until`, as their own batches have sent them. */
@@ -72,7 +72,7 @@ static void what_is_there_once_and_in_order_is_proved(void **state)
     (void)state;
     add_all(&audit, 0, 0, 30);
     add_all(&audit, 1, 0, 17); /* in[1] goes to two output partitions */
-    audit_begin_output(&audit, false);
+    audit_begin_output(&audit, 0, false);
     add_all(&audit, 1, 17, 30);
     assert_string_equal(audit.suspect, "");
     assert_verdicts(&audit, AUDIT_THERE, AUDIT_THERE, AUDIT_THERE);
@@ -112,7 +112,7 @@ static void a_double_in_another_partition_does_not_stand_for_a_missing_one(void 
     add_all(&audit, 0, 0, 30);
     add_all(&audit, 1, 0, 15);
     add_all(&audit, 1, 16, 30);
-    audit_begin_output(&audit, false);
+    audit_begin_output(&audit, 0, false);
     add(&audit, 2, 1, 12);
     assert_verdicts(&audit, AUDIT_THERE, AUDIT_DIFFERS, AUDIT_THERE);
 }
@@ -138,14 +138,32 @@ static void what_an_output_has_deleted_cannot_be_told(void **state)
 
     (void)state;
     add_all(&audit, 0, 0, 30);
-    audit_begin_output(&audit, true);
+    audit_begin_output(&audit, 0, true);
     add_all(&audit, 1, 15, 29);
     assert_verdicts(&audit, AUDIT_UNTOLD, AUDIT_UNTOLD, AUDIT_DIFFERS);
     audit = begin();
     add_all(&audit, 0, 0, 30);
     add_all(&audit, 1, 0, 29);
-    audit_begin_output(&audit, true); /* and has nothing of ours */
+    audit_begin_output(&audit, 0, true); /* and has nothing of ours */
     assert_verdicts(&audit, AUDIT_THERE, AUDIT_THERE, AUDIT_UNTOLD);
+}
+
+static void outputs_that_are_read_side_by_side_keep_their_own_order_and_cut(void **state)
+{
+    struct audit audit = begin();
+    struct err err;
+
+    (void)state;
+    audit_begin_output(&audit, 1, true);
+    for (int64_t offset = 10; offset < 20; offset++) {
+        const struct provenance later = {.batch = 3, .topic = "in", .offset = offset + 10};
+
+        add(&audit, 2, 0, offset);
+        assert_true(audit_add(&audit, 1, "out", 1, offset, &later, &err));
+    }
+    assert_string_equal(audit.suspect, "");
+    assert_int_equal(audit.gone, 3);
+    audit_deinit(&audit);
 }
 
 static void records_of_a_sql_pipeline_have_positions(void **state)
@@ -157,11 +175,11 @@ static void records_of_a_sql_pipeline_have_positions(void **state)
     (void)state;
     audit.batches[1] = (struct audit_batch){.records = 3, .offsets_sum = -1};
     for (record.offset = 0; record.offset < 3; record.offset++) {
-        assert_true(audit_add(&audit, "out", 0, record.offset, &record, &err));
+        assert_true(audit_add(&audit, 0, "out", 0, record.offset, &record, &err));
     }
     assert_int_equal(audit_judge(&audit, 1), AUDIT_THERE);
     record.offset = 1;
-    assert_true(audit_add(&audit, "out", 0, 7, &record, &err));
+    assert_true(audit_add(&audit, 0, "out", 0, 7, &record, &err));
     assert_string_equal(audit.suspect,
                         "out[0] offset 7: record 1 of batch 2 comes after offset 2 of batch 2: it "
                         "is there twice, or in the wrong place");
@@ -214,8 +232,8 @@ static void each_record_counts_for_its_own_batch(void **state)
     assert_int_equal(audit.batches[0].found, 1);
     assert_int_equal(audit.batches[1].found, 1);
     /* With SQL, each batch has a position 0. */
-    assert_true(audit_add(&audit, "out", 0, 0, &(struct provenance){.batch = 2}, &err));
-    assert_true(audit_add(&audit, "out", 0, 1, &(struct provenance){.batch = 3}, &err));
+    assert_true(audit_add(&audit, 0, "out", 0, 0, &(struct provenance){.batch = 2}, &err));
+    assert_true(audit_add(&audit, 0, "out", 0, 1, &(struct provenance){.batch = 3}, &err));
     assert_int_equal(audit.batches[2].found, 1);
     audit_deinit(&audit);
 }
@@ -246,6 +264,7 @@ int main(void)
         cmocka_unit_test(a_double_in_another_partition_does_not_stand_for_a_missing_one),
         cmocka_unit_test(what_was_sent_again_counts_for_the_batch_that_had_read_it),
         cmocka_unit_test(what_an_output_has_deleted_cannot_be_told),
+        cmocka_unit_test(outputs_that_are_read_side_by_side_keep_their_own_order_and_cut),
         cmocka_unit_test(records_of_a_sql_pipeline_have_positions),
         cmocka_unit_test(a_record_right_behind_itself_is_named),
         cmocka_unit_test(two_records_that_changed_places_are_noticed),

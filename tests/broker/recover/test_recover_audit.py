@@ -4,6 +4,7 @@ there, after kills too; and the first record that is missing or there twice, by 
 import pytest
 
 from job import MODES
+from proxy import Api
 from recover import follow, kill_in_mid_batch, recover, refuse_to_run, run_to_end
 
 ALL_MODES = pytest.mark.parametrize("mode", list(MODES))
@@ -61,6 +62,22 @@ def test_a_record_that_is_there_twice_is_named(new_job, topics):
     answer = audit(job, 2)
     assert f"{output}[1] offset 150: {job.name}-in[1] offset 17 of batch 1 comes after offset 149" in answer.text
     assert "1 differ, the first is batch 1" in answer.text, answer
+
+
+def test_partitions_are_read_side_by_side_and_the_first_one_s_duplicate_is_named(new_job, proxied, peer):
+    kafka, proxy = proxied
+    topics = peer.at(kafka.bootstrap)
+    job = make(new_job, partitions=70, at=topics)
+    job.feed(700)
+    run_to_end(job)
+    assert "all are there exactly once, with 700 records" in audit(job, 0, "-X", f"bootstrap.servers={kafka.proxied_bootstrap}").text
+    assert max(request.size for request in proxy.seen(api=Api.FETCH, client=job.name)) > 500     # a partition takes about 30 bytes
+    output = f"{job.name}-out"
+    for partition in (69, 40, 5):
+        record = copies(topics, output, partition)[3]
+        topics("produce", records=[{**{field: record[field] for field in ("key", "value", "headers", "timestamp")},
+                                    "topic": output, "partition": partition}])
+        assert f"{output}[{partition}] offset 10: " in audit(job, 2).text
 
 
 def test_a_record_that_is_missing_is_named(new_job, topics):

@@ -102,7 +102,7 @@ static char *describe_missing(const struct missing *missing)
     return mem_print("batch %" PRId64 " has records in the outputs twice", missing->batch);
 }
 
-/* ---- the outputs' records, one partition after the other ---- */
+/* ---- the outputs' records, of several partitions side by side ---- */
 
 enum { FIRST_STEP = 8000, WIDER = 8, PROBE = 1000, TELL_EVERY_MS = 5000, TELL_MASK = 1023 };
 
@@ -114,10 +114,18 @@ struct reading {
     struct audit *audit;
     struct missing *missing;
 
+    struct survey_partition *outputs; /* those that are being read */
+    size_t count;
+    int64_t highest[AUDIT_OUTPUTS_MAX]; /* of each one's probe: our highest batch; 0 = none */
+
     int64_t records; /* how many were looked at, also of others */
-    int64_t highest; /* of a probe: our highest batch; 0 = none */
     int64_t told_ms;
 };
+
+static size_t output_number(const struct reading *reading, const struct survey_partition *output)
+{
+    return (size_t)(output - reading->survey->partitions[SIDE_OUTPUTS].items);
+}
 
 static void tell_progress(struct reading *reading, const struct survey_partition *output,
                           int64_t offset)
@@ -128,7 +136,7 @@ static void tell_progress(struct reading *reading, const struct survey_partition
     if (now_ms - reading->told_ms >= TELL_EVERY_MS) {
         reading->told_ms = now_ms;
         fprintf(stderr, "%s[%d], partition %zu of %zu: at offset %s of %s\n", output->topic,
-                (int)output->partition, (size_t)(output - outputs->items) + 1, outputs->count,
+                (int)output->partition, output_number(reading, output) + 1, outputs->count,
                 TEXT_NUMBER(offset), TEXT_NUMBER(output->log[OFFSET_LOG_END]));
     }
 }
@@ -143,98 +151,124 @@ static bool on_record(void *arg, struct survey_partition *output, const rd_kafka
         tell_progress(reading, output, message->offset);
     }
     return !survey_is_ours(reading->survey, message, &provenance) ||
-           (reading->audit != NULL ? audit_add(reading->audit, output->topic, output->partition,
-                                               message->offset, &provenance, err)
-                                   : missing_note(reading->missing, &provenance, err));
+           (reading->audit != NULL
+                ? audit_add(reading->audit, output_number(reading, output), output->topic,
+                            output->partition, message->offset, &provenance, err)
+                : missing_note(reading->missing, &provenance, err));
 }
 
-static bool on_probe(void *arg, struct survey_partition *, const rd_kafka_message_t *message,
+static bool on_probe(void *arg, struct survey_partition *output, const rd_kafka_message_t *message,
                      struct err *)
 {
     struct reading *reading = arg;
+    int64_t *highest = &reading->highest[output - reading->outputs];
     struct provenance provenance;
 
-    if (survey_is_ours(reading->survey, message, &provenance) &&
-        provenance.batch > reading->highest) {
-        reading->highest = provenance.batch;
+    if (survey_is_ours(reading->survey, message, &provenance) && provenance.batch > *highest) {
+        *highest = provenance.batch;
     }
     return true;
-}
-
-static bool read_records(struct reading *reading, struct survey_partition *output, int64_t from,
-                         int64_t until, survey_found found, struct err *err)
-{
-    bool ok;
-
-    output->from = from;
-    output->until = until;
-    ok = survey_read(reading->survey, SIDE_OUTPUTS, CLIENT_OUTPUT_COMMITTED, found, reading, err);
-    output->until = 0; /* the next call is about another one */
-    return ok;
 }
 
 /* Batches follow one another in an output. We look at some offsets, each eight times as far from
  * the log's end as the one before. Reading begins at the first offset found whose records are all
- * of batches before `first`. Copies that replay has sent of `first` may name the one before it. */
-static bool choose_start(struct reading *reading, struct survey_partition *output,
-                         int64_t *from_out, struct err *err)
+ * of batches before `first`. Copies that replay has sent of `first` may name the one before it.
+ * Sets each output's `to`. */
+static bool choose_starts(struct reading *reading, struct err *err)
 {
-    int64_t start = output->log[OFFSET_LOG_START];
-    int64_t end = output->log[OFFSET_LOG_END];
+    const int64_t needless = reading->first - 2; /* the last batch that may be left out */
+    bool is_probing = true;
 
-    for (int64_t step = FIRST_STEP; end - step > start; step *= WIDER) {
-        reading->highest = 0;
-        if (!read_records(reading, output, end - step, end - step + PROBE, on_probe, err)) {
+    for (size_t i = 0; i < reading->count; i++) {
+        reading->outputs[i].to = -1;
+    }
+    for (int64_t step = FIRST_STEP; is_probing; step *= WIDER) {
+        is_probing = false;
+        for (size_t i = 0; i < reading->count; i++) {
+            struct survey_partition *output = &reading->outputs[i];
+            const int64_t probe = output->log[OFFSET_LOG_END] - step;
+
+            if (output->to < 0 && (needless < 1 || probe <= output->log[OFFSET_LOG_START])) {
+                output->to = output->log[OFFSET_LOG_START];
+            }
+            output->from = output->to < 0 ? probe : 0;
+            output->until = output->to < 0 ? probe + PROBE : 0;
+            reading->highest[i] = 0;
+            is_probing |= output->to < 0;
+        }
+        if (!survey_read(reading->survey, SIDE_OUTPUTS, CLIENT_OUTPUT_COMMITTED, on_probe, reading,
+                         err)) {
             return false;
         }
-        if (reading->highest > 0 && reading->highest < reading->first - 1) {
-            *from_out = end - step;
-            return true;
+        for (size_t i = 0; i < reading->count; i++) {
+            if (reading->highest[i] > 0 && reading->highest[i] <= needless) {
+                reading->outputs[i].to = reading->outputs[i].log[OFFSET_LOG_END] - step;
+            }
         }
     }
-    *from_out = start;
     return true;
 }
 
-/* `err` has ended a reading, since retention has deleted its next records. */
-static bool is_overtaken(struct reading *reading, const struct survey_partition *output,
-                         const struct err *err)
+static bool has_lost_next(const struct survey_partition *output)
+{
+    return output->from < output->until && output->from < output->log[OFFSET_LOG_START];
+}
+
+/* `err` has ended a reading, since retention has deleted an output's next records. */
+static bool is_overtaken(struct reading *reading, const struct err *err)
 {
     struct err trouble;
+    bool is = false;
 
-    return err->kind == ERR_DECISION &&
-           survey_ask_log(reading->survey, SIDE_OUTPUTS, OFFSET_LOG_START, &trouble) &&
-           output->log[OFFSET_LOG_START] > output->from;
+    if (err->kind == ERR_DECISION &&
+        survey_ask_log(reading->survey, SIDE_OUTPUTS, OFFSET_LOG_START, &trouble)) {
+        for (size_t i = 0; i < reading->count; i++) {
+            is |= has_lost_next(&reading->outputs[i]);
+        }
+    }
+    return is;
+}
+
+static void begin_output(struct reading *reading, struct survey_partition *output, int64_t from)
+{
+    /* Its first records, some of which may have been needed, are gone. */
+    const bool is_cut = from == output->log[OFFSET_LOG_START] && from > 0;
+
+    output->from = from;
+    output->until = output->log[OFFSET_LOG_END];
+    if (reading->audit != NULL) {
+        audit_begin_output(reading->audit, output_number(reading, output), is_cut);
+        if (output->info->compacted) {
+            reading->audit->gone = INT64_MAX;
+        }
+    }
 }
 
 /* Retention may delete records that weren't read yet: goes on behind them. */
-static bool read_output(struct reading *reading, struct survey_partition *output, struct err *err)
+static bool read_side_by_side(struct reading *reading, struct err *err)
 {
-    int64_t from;
-    bool cut; /* its first records, some of which may have been needed, are gone */
+    struct survey_partition *outputs = reading->outputs;
 
-    while (!choose_start(reading, output, &from, err)) {
-        if (!is_overtaken(reading, output, err)) {
+    while (!choose_starts(reading, err)) {
+        if (!is_overtaken(reading, err)) {
             return false;
         }
     }
-    cut = from == output->log[OFFSET_LOG_START] && from > 0;
-    for (;;) {
-        if (reading->audit != NULL) {
-            audit_begin_output(reading->audit, cut);
-            if (output->info->compacted) {
-                reading->audit->gone = INT64_MAX;
+    for (size_t i = 0; i < reading->count; i++) {
+        begin_output(reading, &outputs[i], outputs[i].to);
+    }
+    while (!survey_read(reading->survey, SIDE_OUTPUTS, CLIENT_OUTPUT_COMMITTED, on_record, reading,
+                        err)) {
+        if (!is_overtaken(reading, err)) {
+            return false;
+        }
+        for (size_t i = 0; i < reading->count; i++) {
+            if (has_lost_next(&outputs[i])) {
+                begin_output(reading, &outputs[i], outputs[i].log[OFFSET_LOG_START]);
             }
         }
-        if (read_records(reading, output, from, output->log[OFFSET_LOG_END], on_record, err)) {
-            return true;
-        }
-        if (!is_overtaken(reading, output, err)) {
-            return false;
-        }
-        from = output->log[OFFSET_LOG_START];
-        cut = true;
     }
+    return true;
 }
 
 /* Committed records only, up to where each log ends now. */
@@ -244,8 +278,11 @@ static bool read_outputs(struct reading *reading, struct err *err)
     bool ok = survey_ask_stable(reading->survey, err);
 
     reading->told_ms = clock_monotonic_ms();
-    for (size_t i = 0; ok && i < outputs->count; i++) {
-        ok = read_output(reading, &outputs->items[i], err);
+    for (size_t i = 0; ok && i < outputs->count; i += reading->count) {
+        reading->outputs = &outputs->items[i];
+        reading->count =
+            outputs->count - i < AUDIT_OUTPUTS_MAX ? outputs->count - i : AUDIT_OUTPUTS_MAX;
+        ok = read_side_by_side(reading, err);
     }
     return ok;
 }
