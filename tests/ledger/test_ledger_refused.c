@@ -4,6 +4,7 @@
 #include "ledger/ledger_refused.h"
 #include "ledger/ledger_retry.h"
 #include "ledger/ledger_edit.h"
+#include "ledger/ledger_internal.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -125,6 +126,41 @@ static void a_job_that_begins_anew_has_no_row_to_retry(void **state)
     ledger_close(ledger);
 }
 
+static int count_step(void *steps)
+{
+    ++*(int64_t *)steps;
+    return 0;
+}
+
+static void the_row_of_a_dead_letter_is_found_without_reading_its_whole_batch(void **state)
+{
+    const struct ledger_error_row from = {
+        .batch = 1, .incarnation = "", .position = 5000, .value = {.at = "{}", .size = 2}};
+    struct ledger *ledger = with_three_batches();
+    struct err err = {0};
+    enum ledger_aside aside;
+    int64_t steps = 0;
+    char *topic;
+
+    (void)state;
+    tell(&place,
+         "WITH RECURSIVE n (i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < "
+         "5000) " INSERT_REFUSED "SELECT 's', i, 1, 'in-' || i, '{}'" REST "FROM n;"
+         "UPDATE oncesink_refused_row SET error_position = position, record_timestamp_ms = 1");
+    must(ledger_begin(ledger, &err));
+    sqlite3_progress_handler(ledger->db, 1, count_step, &steps);
+    must(ledger_refused_topic(ledger, &from, &topic, &err));
+    must(ledger_refused_want_one(ledger, &from, &err));
+    must(ledger_refused_find(ledger, &from, &aside, &err));
+    sqlite3_progress_handler(ledger->db, 0, NULL, NULL);
+    must(ledger_commit(ledger, &err));
+    assert_string_equal(topic, "in-5000");
+    assert_int_equal(aside, LEDGER_ASIDE_TRIED);
+    assert_true(steps < 5000);
+    free(topic);
+    ledger_close(ledger);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, place_setup, place_teardown)
@@ -132,6 +168,7 @@ int main(void)
         TEST(rows_of_schema_19_are_made_from_their_json_if_that_is_safe),
         TEST(pruning_leaves_the_newest_the_wanted_and_those_of_batches_that_stay),
         TEST(a_job_that_begins_anew_has_no_row_to_retry),
+        TEST(the_row_of_a_dead_letter_is_found_without_reading_its_whole_batch),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
