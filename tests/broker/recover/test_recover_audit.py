@@ -1,11 +1,16 @@
 """oncesink-recover audit tells whether the outputs have each settled batch exactly once: nothing where all is
 there, after kills too; and the first record that is missing or there twice, by name."""
 
+import base64
+import random
+import subprocess
+
 import pytest
 
 from job import MODES
 from proxy import Api
 from recover import follow, kill_in_mid_batch, recover, refuse_to_run, run_to_end
+from service import environment_now, program
 
 ALL_MODES = pytest.mark.parametrize("mode", list(MODES))
 
@@ -108,6 +113,27 @@ def test_what_was_sent_again_is_there_once(new_job, topics, mode):
     job.feed(300, first=600)
     run_to_end(job)
     assert "with 900 records" in audit(job, 0).text
+
+
+def test_replay_leaves_dead_letters_out_without_asking_the_ledger_for_each_record(new_job, topics, tmp_path):
+    job = new_job(inputs={"in": 1}, outputs={"out": 1}, settings={"on.bad.record": "set-aside", "error.topic": f"{tmp_path.name}-error"})
+    output, small = f"{job.name}-out", {"partitions": 1, "configs": {"max.message.bytes": "50000"}}
+    topics("create_topics", topics={f"{tmp_path.name}-error": {"partitions": 1}})
+    topics("alter_configs", topic=output, configs=small["configs"])
+    large = base64.b64encode(random.randbytes(100_000)).decode()
+    topics("produce", records=[{"topic": f"{job.name}-in", "partition": 0, "key": None, "value": large if at in (0, 7, 8, 2000) else "YQ=="}
+                               for at in range(3000)])
+    run_to_end(job)
+    job.service.close_ledger()
+    topics("delete_topics", topics=[output])
+    topics("create_topics", topics={output: small})
+    environment = environment_now()
+    environment["ASAN_OPTIONS"] = environment.get("ASAN_OPTIONS", "") + ":detect_leaks=0"     # that check can't be traced
+    said = subprocess.check_output(["strace", "--trace=fcntl", f"--output={tmp_path}/locks", program("oncesink-recover"), "replay",
+                                    job.service.file, "--yes"], env=environment, text=True)
+    assert "2,996 records were sent again" in said
+    assert (tmp_path / "locks").read_text().count("F_SETLK") < 3000     # each query locks the ledger
+    assert "all are there exactly once" in audit(job, 0).text
 
 
 def test_what_an_output_has_deleted_cannot_be_told(new_job, topics):

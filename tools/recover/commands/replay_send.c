@@ -32,6 +32,7 @@ struct replay_sender {
     struct batch
         batch;      /* its ranges are the gaps' offsets; its number that of the last settled one */
     size_t *inputs; /* the survey's input of each range */
+    int64_t *next_aside; /* of each range: ledger_next_set_aside; −1 = not asked yet */
     struct outputs outputs;
     struct delivered delivered;
     struct producer *producer;
@@ -80,6 +81,7 @@ void replay_sender_close(struct replay_sender *sender)
     delivered_deinit(&sender->delivered);
     outputs_deinit(&sender->outputs);
     free(sender->inputs);
+    free(sender->next_aside);
     batch_deinit(&sender->batch);
     free(sender);
 }
@@ -110,6 +112,7 @@ static void prepare(struct replay_sender *sender)
     definition_copy(&replay->definition, &sender->batch.definition);
     sender->batch.ranges = mem_array(inputs->count, sizeof(*sender->batch.ranges));
     sender->inputs = mem_array(inputs->count, sizeof(*sender->inputs));
+    sender->next_aside = mem_array(inputs->count, sizeof(*sender->next_aside));
     for (size_t i = 0; i < inputs->count; i++) {
         struct range range;
 
@@ -120,6 +123,7 @@ static void prepare(struct replay_sender *sender)
             range.end = range.until;
             range.leader_epoch = range.end_epoch = -1;
             sender->inputs[sender->batch.range_count] = i;
+            sender->next_aside[sender->batch.range_count] = -1;
             sender->batch.ranges[sender->batch.range_count++] = range;
         }
     }
@@ -174,18 +178,20 @@ static bool send_one(struct replay_sender *sender, size_t range, rd_kafka_messag
     struct output_record record;
     enum producer_answer answer;
     char text[PROVENANCE_TEXT_SIZE];
-    bool aside = false;
+    int64_t *aside = &sender->next_aside[range];
+    bool ok;
 
     sender->looked++;
     if (!is_missing(sender, range, output, message->offset)) {
         rd_kafka_message_destroy(message);
         return true;
     }
-    if (!ledger_is_set_aside(sender->replay->survey->ledger, rd_kafka_topic_name(message->rkt),
-                             message->partition, message->offset, &aside, err) ||
-        aside) {
+    ok = message->offset <= *aside ||
+         ledger_next_set_aside(sender->replay->survey->ledger, rd_kafka_topic_name(message->rkt),
+                               message->partition, message->offset, aside, err);
+    if (!ok || message->offset == *aside) {
         rd_kafka_message_destroy(message);
-        return aside;
+        return ok;
     }
     relay_record(sender->relay, range, output, message, text, &record);
     while ((answer = producer_add(sender->producer, &record, err)) == PRODUCER_FULL) {

@@ -212,13 +212,13 @@ static bool on_uncopied(void *arg, struct survey_partition *input,
 {
     const struct translating *it = arg;
     struct translate_partition *pair = input->own;
-    bool aside = false;
+    int64_t aside = -1;
 
-    if (!ledger_is_set_aside(it->survey->ledger, input->topic, input->partition, message->offset,
-                             &aside, err)) {
+    if (!ledger_next_set_aside(it->survey->ledger, input->topic, input->partition, message->offset,
+                               &aside, err)) {
         return false;
     }
-    if (!aside) {
+    if (aside != message->offset) {
         pair->verdict = translation_gap(&pair->translation, pair->settled).ahead
                             ? TRANSLATE_NOT_COPIED
                             : TRANSLATE_MISSING_IN_COPY;
