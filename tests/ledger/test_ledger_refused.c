@@ -134,9 +134,11 @@ static int count_step(void *steps)
 
 static void the_row_of_a_dead_letter_is_found_without_reading_its_whole_batch(void **state)
 {
-    const struct ledger_error_row from = {
-        .batch = 1, .incarnation = "", .position = 5000, .value = {.at = "{}", .size = 2}};
     struct ledger *ledger = with_three_batches();
+    const struct ledger_error_row from = {.batch = 1,
+                                          .incarnation = ledger_identity(ledger)->incarnation,
+                                          .position = 5000,
+                                          .value = {.at = "{}", .size = 2}};
     struct err err = {0};
     enum ledger_aside aside;
     int64_t steps = 0;
