@@ -303,13 +303,13 @@ bool ledger_batch_began(struct ledger *ledger, int64_t batch, const struct ledge
 
 /* ---- records and outputs ---- */
 
-bool ledger_is_set_aside(struct ledger *ledger, const char *topic, int32_t partition,
-                         int64_t offset, bool *aside_out, struct err *err)
+bool ledger_next_set_aside(struct ledger *ledger, const char *topic, int32_t partition,
+                           int64_t from, int64_t *offset_out, struct err *err)
 {
-    return ledger_ask_if(ledger, aside_out, err,
-                         "SELECT 1 FROM oncesink_set_aside "
-                         "WHERE topic = ? AND partition = ? AND offset = ? LIMIT 1",
-                         topic, partition, offset);
+    return ledger_ask(ledger, offset_out, err,
+                      "SELECT ifnull(min(offset), ?) FROM oncesink_set_aside "
+                      "WHERE topic = ? AND partition = ? AND offset >= ?",
+                      INT64_MAX, topic, partition, from);
 }
 
 bool ledger_skip_put(struct ledger *ledger, const struct ledger_record *record, const char *reason,

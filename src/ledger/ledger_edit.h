@@ -109,9 +109,10 @@ MUST_CHECK bool ledger_batch_began(struct ledger *ledger, int64_t batch,
                                    const struct ledger_input *input, int64_t *offset_out,
                                    struct err *err);
 
-/* *aside_out: the record was set aside, in any batch. */
-MUST_CHECK bool ledger_is_set_aside(struct ledger *ledger, const char *topic, int32_t partition,
-                                    int64_t offset, bool *aside_out, struct err *err);
+/* The partition's first offset from `from` on that was set aside, in any batch; INT64_MAX = none.
+ * It reads all dead letters, so don't call it for each record. */
+MUST_CHECK bool ledger_next_set_aside(struct ledger *ledger, const char *topic, int32_t partition,
+                                      int64_t from, int64_t *offset_out, struct err *err);
 
 /* The message with which the service has stopped, the caller's to free; NULL = something has
  * happened since, such as a person's act. */

@@ -9,10 +9,13 @@
 #define STAGED_STAMP "(SELECT stamp FROM oncesink_outbox)"
 #define IS_FIT       "(record_timestamp_ms IS NOT NULL OR row IS NOT NULL)"
 
-/* Of a row without an error_position, only the value tells its error record. */
+/* Of a row without an error_position, only the value tells its error record. With OR in place of
+ * the union, SQLite reads all rows of the batch. */
 #define IS_OF_ERROR_ROW                                                                            \
-    "((batch = ?1 AND error_position = ?2 AND error_topic <> '') OR "                              \
-    "(batch = ?1 AND error_position IS NULL AND value = CAST(?3 AS TEXT)))"
+    "refused IN (SELECT refused FROM oncesink_refused_row "                                        \
+    "WHERE batch = ?1 AND error_position = ?2 AND error_topic <> '' "                              \
+    "UNION ALL SELECT refused FROM oncesink_refused_row "                                          \
+    "WHERE batch = ?1 AND error_position IS NULL AND value = CAST(?3 AS TEXT))"
 
 void ledger_row_origin_deinit(struct ledger_row_origin *origin)
 {

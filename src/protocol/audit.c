@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* An input partition, as the output partition that is being read shows it. The records of a SQL
+/* An input partition, as one output partition shows it. The records of a SQL
  * pipeline have none: they all belong to the one with an empty topic. */
 struct audit_source {
     char *topic; /* owned */
@@ -17,12 +17,19 @@ struct audit_source {
     int64_t batch, offset;    /* the newest record so far */
 };
 
+static void audit_output_deinit(struct audit_output *output)
+{
+    for (size_t i = 0; i < output->source_count; i++) {
+        free(output->sources[i].topic);
+    }
+    free(output->sources);
+}
+
 void audit_deinit(struct audit *audit)
 {
-    for (size_t i = 0; i < audit->source_count; i++) {
-        free(audit->sources[i].topic);
+    for (size_t i = 0; i < AUDIT_OUTPUTS_MAX; i++) {
+        audit_output_deinit(&audit->outputs[i]);
     }
-    free(audit->sources);
     free(audit->batches);
     *audit = (struct audit){0};
 }
@@ -32,18 +39,21 @@ void audit_deinit(struct audit *audit)
 /* An output partition that was cut and has no record of ours doesn't tell which it had. */
 static int64_t gone_until(const struct audit *audit)
 {
-    return audit->is_cut ? INT64_MAX : audit->gone;
+    for (size_t i = 0; i < AUDIT_OUTPUTS_MAX; i++) {
+        if (audit->outputs[i].is_cut) {
+            return INT64_MAX;
+        }
+    }
+    return audit->gone;
 }
 
-void audit_begin_output(struct audit *audit, bool cut)
+void audit_begin_output(struct audit *audit, size_t output, bool cut)
 {
-    for (size_t i = 0; i < audit->source_count; i++) {
-        struct audit_source *source = &audit->sources[i];
+    struct audit_output *reused = &audit->outputs[output % AUDIT_OUTPUTS_MAX];
 
-        *source = (struct audit_source){.topic = source->topic, .partition = source->partition};
-    }
-    audit->gone = gone_until(audit);
-    audit->is_cut = cut;
+    audit->gone = reused->is_cut ? INT64_MAX : audit->gone;
+    audit_output_deinit(reused);
+    *reused = (struct audit_output){.is_cut = cut};
 }
 
 /* ---- a record ---- */
@@ -53,22 +63,22 @@ static bool is_of(const struct audit_source *source, const struct provenance *re
     return source->partition == record->partition && strcmp(source->topic, record->topic) == 0;
 }
 
-static struct audit_source *source_of(struct audit *audit, const struct provenance *record)
+static struct audit_source *source_of(struct audit_output *output, const struct provenance *record)
 {
-    if (audit->source_count > 0 && is_of(&audit->sources[audit->last_source], record)) {
-        return &audit->sources[audit->last_source];
+    if (output->source_count > 0 && is_of(&output->sources[output->last_source], record)) {
+        return &output->sources[output->last_source];
     }
-    for (size_t i = 0; i < audit->source_count; i++) {
-        if (is_of(&audit->sources[i], record)) {
-            audit->last_source = i;
-            return &audit->sources[i];
+    for (size_t i = 0; i < output->source_count; i++) {
+        if (is_of(&output->sources[i], record)) {
+            output->last_source = i;
+            return &output->sources[i];
         }
     }
-    audit->sources = mem_grow(audit->sources, audit->source_count + 1, sizeof(*audit->sources));
-    audit->last_source = audit->source_count++;
-    audit->sources[audit->last_source] =
+    output->sources = mem_grow(output->sources, output->source_count + 1, sizeof(*output->sources));
+    output->last_source = output->source_count++;
+    output->sources[output->last_source] =
         (struct audit_source){.topic = mem_text(record->topic), .partition = record->partition};
-    return &audit->sources[audit->last_source];
+    return &output->sources[output->last_source];
 }
 
 /* Finds the range of the record, which is another one than that of the record before. */
@@ -84,14 +94,17 @@ static bool turn(struct audit *audit, struct audit_source *source, const struct 
            audit->find_range(audit->arg, record, above, &source->range, err);
 }
 
-static void suspect(struct audit *audit, const struct audit_source *source, const char *topic,
-                    int32_t partition, int64_t offset, const struct provenance *record)
+static void suspect(struct audit *audit, size_t output, const struct audit_source *source,
+                    const char *topic, int32_t partition, int64_t offset,
+                    const struct provenance *record)
 {
     char what[TOPIC_NAME_MAX + 64];
 
-    if (audit->suspect[0] != '\0') {
+    /* The answer doesn't depend on which partition's records have come first. */
+    if (audit->suspect[0] != '\0' && audit->suspect_output <= output) {
         return;
     }
+    audit->suspect_output = output;
     if (record->topic[0] == '\0') {
         snprintf(what, sizeof(what), "record %" PRId64, record->offset);
     } else {
@@ -106,15 +119,16 @@ static void suspect(struct audit *audit, const struct audit_source *source, cons
     audit->suspect_batch = source->range.batch;
 }
 
-bool audit_add(struct audit *audit, const char *topic, int32_t partition, int64_t offset,
-               const struct provenance *record, struct err *err)
+bool audit_add(struct audit *audit, size_t output, const char *topic, int32_t partition,
+               int64_t offset, const struct provenance *record, struct err *err)
 {
-    struct audit_source *source = source_of(audit, record);
+    struct audit_output *reading = &audit->outputs[output % AUDIT_OUTPUTS_MAX];
+    struct audit_source *source = source_of(reading, record);
     struct audit_batch *batch;
     int64_t index;
 
-    if (audit->is_cut) {
-        audit->is_cut = false;
+    if (reading->is_cut) {
+        reading->is_cut = false;
         audit->gone = record->batch > audit->gone ? record->batch : audit->gone;
     }
     if ((record->batch != source->named || record->offset < source->range.from ||
@@ -135,7 +149,7 @@ bool audit_add(struct audit *audit, const char *topic, int32_t partition, int64_
         source->offset = record->offset;
         return true;
     }
-    suspect(audit, source, topic, partition, offset, record);
+    suspect(audit, output, source, topic, partition, offset, record);
     if (record->batch == source->batch) {
         batch->disordered = true;
     } else {

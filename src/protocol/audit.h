@@ -1,5 +1,5 @@
 /* Whether each settled batch is in the outputs exactly once. oncesink-recover audit reads the
- * outputs, one partition after the other, and gives each record of the job to audit_add.
+ * output partitions, some side by side, and gives each record of the job to audit_add.
  *
  * A record counts for the batch that has read its input offset. Three things together prove a
  * batch:
@@ -13,12 +13,15 @@
  * Records that oncesink-recover replay has sent name the batch that was the last one then. They may
  * stand behind newer ones, so their order isn't looked at.
  *
- * Memory: a few numbers for each batch and each input partition. No I/O. Main thread. */
+ * Memory: a few numbers for each batch, and for each input partition of the outputs that are being
+ * read. No I/O. Main thread. */
 #ifndef AUDIT_H
 #define AUDIT_H
 
 #include "base/err.h"
 #include "protocol/provenance.h"
+
+enum { AUDIT_OUTPUTS_MAX = 64 }; /* output partitions that are read side by side */
 
 /* What a batch has read of an input partition. */
 struct audit_range {
@@ -44,6 +47,14 @@ enum audit_verdict {
     AUDIT_DIFFERS,
 };
 
+/* An output partition that is being read. */
+struct audit_output {
+    struct audit_source *sources; /* the input partitions found */
+    size_t source_count;
+    size_t last_source;
+    bool is_cut; /* it has lost records, and none of ours was found yet */
+};
+
 struct audit {
     int64_t first;               /* the number of batches[0] */
     struct audit_batch *batches; /* owned */
@@ -55,6 +66,7 @@ struct audit {
      * its batch differs. */
     char suspect[1024];
     int64_t suspect_batch;
+    size_t suspect_output;
 
     /* Finds the range that a record belongs to: of the batch that the record names, or else of the
      * first batch above `above` that has read its offset. */
@@ -62,20 +74,18 @@ struct audit {
                        struct audit_range *range_out, struct err *err);
     void *arg;
 
-    struct audit_source *sources; /* the input partitions found */
-    size_t source_count;
-    size_t last_source;
-    bool is_cut; /* the output partition has lost records, and none of ours was found yet */
+    struct audit_output outputs[AUDIT_OUTPUTS_MAX];
 };
 
 void audit_deinit(struct audit *audit); /* accepts zero */
 
-/* The records that follow are of the next output partition. `cut`: its first ones are deleted. */
-void audit_begin_output(struct audit *audit, bool cut);
+/* Begins to read the output partition with the number `output`. The one whose number is lower by
+ * AUDIT_OUTPUTS_MAX must be read by now. `cut`: the first records are deleted. */
+void audit_begin_output(struct audit *audit, size_t output, bool cut);
 
-/* A record of this ledger at `offset` of the output partition, in the order of offsets. */
-MUST_CHECK bool audit_add(struct audit *audit, const char *topic, int32_t partition, int64_t offset,
-                          const struct provenance *record, struct err *err);
+/* A record of this ledger at `offset` of that output partition, in the order of offsets. */
+MUST_CHECK bool audit_add(struct audit *audit, size_t output, const char *topic, int32_t partition,
+                          int64_t offset, const struct provenance *record, struct err *err);
 
 /* When all outputs were read. */
 enum audit_verdict audit_judge(const struct audit *audit, size_t batch);
