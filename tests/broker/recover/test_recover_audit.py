@@ -1,10 +1,16 @@
 """oncesink-recover audit tells whether the outputs have each settled batch exactly once: nothing where all is
 there, after kills too; and the first record that is missing or there twice, by name."""
 
+import base64
+import random
+import subprocess
+
 import pytest
 
 from job import MODES
+from proxy import Api
 from recover import follow, kill_in_mid_batch, recover, refuse_to_run, run_to_end
+from service import environment_now, program
 
 ALL_MODES = pytest.mark.parametrize("mode", list(MODES))
 
@@ -63,6 +69,22 @@ def test_a_record_that_is_there_twice_is_named(new_job, topics):
     assert "1 differ, the first is batch 1" in answer.text, answer
 
 
+def test_partitions_are_read_side_by_side_and_the_first_one_s_duplicate_is_named(new_job, proxied, peer):
+    kafka, proxy = proxied
+    topics = peer.at(kafka.bootstrap)
+    job = make(new_job, partitions=70, at=topics)
+    job.feed(700)
+    run_to_end(job)
+    assert "all are there exactly once, with 700 records" in audit(job, 0, "-X", f"bootstrap.servers={kafka.proxied_bootstrap}").text
+    assert max(request.size for request in proxy.seen(api=Api.FETCH, client=job.name)) > 500     # a partition takes about 30 bytes
+    output = f"{job.name}-out"
+    for partition in (69, 40, 5):
+        record = copies(topics, output, partition)[3]
+        topics("produce", records=[{**{field: record[field] for field in ("key", "value", "headers", "timestamp")},
+                                    "topic": output, "partition": partition}])
+        assert f"{output}[{partition}] offset 10: " in audit(job, 2).text
+
+
 def test_a_record_that_is_missing_is_named(new_job, topics):
     job = make(new_job)
     for first in (0, 300):
@@ -91,6 +113,27 @@ def test_what_was_sent_again_is_there_once(new_job, topics, mode):
     job.feed(300, first=600)
     run_to_end(job)
     assert "with 900 records" in audit(job, 0).text
+
+
+def test_replay_leaves_dead_letters_out_without_asking_the_ledger_for_each_record(new_job, topics, tmp_path):
+    job = new_job(inputs={"in": 1}, outputs={"out": 1}, settings={"on.bad.record": "set-aside", "error.topic": f"{tmp_path.name}-error"})
+    output, small = f"{job.name}-out", {"partitions": 1, "configs": {"max.message.bytes": "50000"}}
+    topics("create_topics", topics={f"{tmp_path.name}-error": {"partitions": 1}})
+    topics("alter_configs", topic=output, configs=small["configs"])
+    large = base64.b64encode(random.randbytes(100_000)).decode()
+    topics("produce", records=[{"topic": f"{job.name}-in", "partition": 0, "key": None, "value": large if at in (0, 7, 8, 2000) else "YQ=="}
+                               for at in range(3000)])
+    run_to_end(job)
+    job.service.close_ledger()
+    topics("delete_topics", topics=[output])
+    topics("create_topics", topics={output: small})
+    environment = environment_now()
+    environment["ASAN_OPTIONS"] = environment.get("ASAN_OPTIONS", "") + ":detect_leaks=0"     # that check can't be traced
+    said = subprocess.check_output(["strace", "--trace=fcntl", f"--output={tmp_path}/locks", program("oncesink-recover"), "replay",
+                                    job.service.file, "--yes"], env=environment, text=True)
+    assert "2,996 records were sent again" in said
+    assert (tmp_path / "locks").read_text().count("F_SETLK") < 3000     # each query locks the ledger
+    assert "all are there exactly once" in audit(job, 0).text
 
 
 def test_what_an_output_has_deleted_cannot_be_told(new_job, topics):
