@@ -48,6 +48,7 @@ struct batch_run {
     bool two_clusters;          /* an output may have an input's name */
     int64_t time_ms;            /* batch_time(), and the outputs' default timestamp */
     int64_t memory_max;         /* bytes for SQLite, and as many for the outbox; 0 = no limit */
+    int64_t rows_max;           /* bytes of output.table's rows for PostgreSQL; 0 = no limit */
     int64_t sort_bytes;         /* to write the ledger's rows in key order; 0 = they aren't */
     bool (*stopped)(void *);    /* asked now and then while a statement runs; NULL = never */
     void *stopped_arg;

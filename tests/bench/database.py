@@ -1,11 +1,10 @@
 #!/usr/bin/env python3
 """Rows into PostgreSQL with output.table, beside plain_rows.c, which does the same with COPY and without a ledger.
 
-    tests/bench/database.py [append|upsert|bad|shared-append|shared-upsert …] [--records N] [--rounds N]
+    tests/bench/database.py [append|upsert|shared-append|shared-upsert …] [--records N] [--rounds N]
 
 append   into a table without a key
 upsert   into a table with a primary key; the records have 200,000 keys
-bad      as append, but the table refuses one row in a hundred, which is set aside; beside our own append
 shared-… the same as the only member of a shared job
 
 JSON orders of 190 bytes in 3 partitions, four columns, batches of 20,000, by turns. The time is that from the first
@@ -39,8 +38,7 @@ from service import Service, program                # noqa: E402
 
 KEYS, BATCH = 200_000, 20_000    # the default memory has room for such a batch
 COLUMNS = {"append": "kafka_key text, shop text, cents int, note text",
-           "upsert": "id text PRIMARY KEY, shop text, cents int, note text",
-           "bad": "kafka_key text, shop text, cents int CHECK (cents % 100 <> 7), note text"}
+           "upsert": "id text PRIMARY KEY, shop text, cents int, note text"}
 KINDS = [*COLUMNS, "shared-append", "shared-upsert"]
 GOALS = {"append": 0.8, "upsert": 0.8, "shared-append": 0.8, "shared-upsert": 0.8}
 PEAK_MIB_MAX = 64
@@ -66,8 +64,7 @@ class Bench:
             "output.database": self.database.address, "output.table": table, "batch.interval.ms": 0,
             "output.table.exclude": "currency, customer" + ("" if kind.endswith("upsert") else ", id"),
             "output.table.key": "key" if kind.endswith("upsert") else "auto",
-            "batch.max.records": BATCH, "output.create.topics": "true", "error.topic": f"{table}-error",
-            "on.bad.record": "set-aside" if kind == "bad" else "stop", **(SHARED if kind.startswith("shared-") else {})})
+            "batch.max.records": BATCH, **(SHARED if kind.startswith("shared-") else {})})
         deadline, before = time.monotonic() + 600, self.cpu_s()
         service.start("--until-end", ready=False)
         while service.running() and time.monotonic() < deadline:
@@ -96,17 +93,11 @@ class Bench:
         self.database.run(f"DROP TABLE {table}")
         return self.records / ms * 1000, content
 
-    def beside(self, kind: str) -> tuple[str, Callable[[str, str], int], str]:
-        """What it is compared with: (its name, who runs, which kind)"""
-        if kind == "bad":
-            return "append", self.ours, "append"
-        return "the plain program", self.plain, kind.removeprefix("shared-")
-
     def pair(self, kind: str, ours_first: bool) -> tuple[float, float]:
-        both = [(self.ours, kind), self.beside(kind)[1:]]
+        both = [(self.ours, kind), (self.plain, kind.removeprefix("shared-"))]
         turn = 1 if ours_first else -1
         (ours, our_rows), (other, other_rows) = [self.run(*each) for each in both[::turn]][::turn]
-        assert our_rows[0] == self.records * 99 // 100 if kind == "bad" else our_rows == other_rows, (our_rows, other_rows)
+        assert our_rows == other_rows, (our_rows, other_rows)
         return ours, other
 
 

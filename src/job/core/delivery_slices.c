@@ -57,7 +57,10 @@ bool delivery_slice_full(const struct delivery *delivery)
     if (delivery->active->plan.is_staged && delivery->topics->keeper->shares_inputs) {
         return false;
     }
-    if (delivery->interrupted || sent >= SLICE_RECORDS_MAX) {
+    /* Between two slices nothing is sent for several round trips. */
+    if (delivery->interrupted ||
+        sent >= (uint64_t)SLICE_RECORDS_MAX * (uint64_t)memory_factor_for(&delivery->reader->memory,
+                                                                          MEMORY_FOR_SEND_WINDOW)) {
         return true;
     }
     return sent > 0 && clock_now_ms(&delivery->runtime->clock) - delivery->slice_ms >=

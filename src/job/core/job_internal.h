@@ -35,6 +35,7 @@ struct job {
     bool retries;                      /* stage_retry.c: records wait to go through the SQL again */
     uint32_t retry_inputs;             /* some wait for other inputs than of this hash; or 0 */
     bool has_large_batches;            /* stage_memory.c: it works off a backlog of random keys */
+    double rows_surplus;               /* … and the rows that its last batch had beyond the usual */
     struct page_limit page_limit;      /* stage_pages.c: what ledger.topic takes of a batch */
     struct run_limit run_limit;        /* stage_shrink.c: a batch was too large for the pipeline */
 

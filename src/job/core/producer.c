@@ -25,7 +25,7 @@ enum {
     TURN_MS_MAX = 5000, /* readers wait so long for the records of a slow batch */
     TURN_MS_MIN = 250,
     TURNS_A_TIMEOUT = 4,
-    PARTITION_WINDOW_BYTES = 4 << 20, /* two full requests, with what is kept beside them */
+    PARTITION_WINDOW_BYTES = 6 << 20, /* three full requests, with what is kept beside them */
 };
 
 int64_t producer_turn_ms(const struct config *config)
@@ -241,7 +241,7 @@ void producer_await_room(struct producer *producer, int timeout_ms)
 
 void producer_follow_factor(struct producer *producer, struct memory_factor *factor)
 {
-    /* A partition has one request in flight, and the next one waits. More would only wait, too. */
+    /* A partition has one request in flight, and the next ones wait. More would only wait, too. */
     const int64_t useful_bytes = (int64_t)producer->outputs->count * PARTITION_WINDOW_BYTES;
     const int64_t unit_bytes = producer->window_unit_bytes;
 

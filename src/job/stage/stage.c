@@ -229,8 +229,7 @@ static bool staging_run(struct staging *staging, struct err *err)
     staging->run.records = &active->records;
     staging->run.outbox = &active->outbox;
     staging->run.limit = active->records.count;
-    staging->run.memory_max = pipeline_memory_max(
-        job->runtime.config->memory_max_bytes + stage_cache_bytes(job), &active->records);
+    stage_limit_run(job, &staging->run);
     staging->run.is_retry = staging->retry != NULL;
     free(staging->partitions);
     staging->partitions = stage_count_partitions(job, &staging->run.batch->definition);

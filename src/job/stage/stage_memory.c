@@ -1,16 +1,20 @@
-/* The memory of a job that fills tables of the ledger with output.table: SQLite's cache, and the
- * size of its batches.
+/* The memory of a job that stages its batches: the size of a batch, the limits of its run, and
+ * SQLite's cache.
  *
- * With random keys, a commit writes most pages of the key's index, however few rows the batch has.
- * Only fewer commits write less. So in a backlog such a job takes large batches. They fit into the
- * half of memory.max.bytes that other jobs have for their outputs, and none is read ahead.
+ * Far from its brokers, a job takes larger batches (job/core/memory_factor.h). If records become
+ * large rows for PostgreSQL, it takes smaller ones.
  *
- * Their rows are written in key order (sql/tables/sqlite_table_sort.c). That saves only CPU time.
+ * In the ledger's tables with random keys, a commit writes most pages of the key's index, however
+ * few rows the batch has. Only fewer commits write less. So in a backlog such a job takes large
+ * batches. They fit into the half of memory.max.bytes that other jobs have for their outputs, and
+ * none is read ahead. Their rows are written in key order (sql/tables/sqlite_table_sort.c), which
+ * saves only CPU time.
  *
  * Each batch decides the size of the next one. Nothing is stored: a start begins with the usual
  * size. */
 #include "job/stage/stage_internal.h"
 
+#include "base/clamp.h"
 #include "config/config_table.h"
 #include "ledger/ledger_cache.h"
 
@@ -20,7 +24,12 @@ enum {
     DEAD_LETTERS_PART = 10, /* with more than this part of a batch, the outputs need their memory */
     /* Rows with rising keys read hardly a page, and updates in key order about their own size. */
     READ_BATCHES_MIN = 2,
+    ROWS_BATCHES_MAX = 3, /* PostgreSQL's rows may be so many times as large as their batch */
 };
+
+/* A usual batch has room for PostgreSQL's rows of this part of its size. Rows take twice the memory
+ * of records, since they are copied for the ledger. */
+static constexpr double USUAL_ROWS_PART = 0.5;
 
 /* SQL keeps the small cache, since each of its sorts takes as much memory as the cache. */
 static bool job_fills_ledger(const struct job *job)
@@ -38,14 +47,39 @@ int64_t stage_sort_bytes(const struct job *job)
     return job->has_large_batches ? job->runtime.config->memory_max_bytes / SORT_OF_MEMORY : 0;
 }
 
-int64_t stage_batch_bytes(const struct job *job)
+static int stage_factor(const struct job *job)
 {
     const struct config *config = job->runtime.config;
-    const int factor = config_row_is_set(config, "batch.max.bytes")
-                           ? 1
-                           : memory_factor_for(&job->reader.memory, MEMORY_FOR_BATCHES);
-    const int64_t for_memory =
-        config->batch_max_bytes * (job->has_large_batches ? BATCH_RUN_LARGE_FACTOR : factor);
+    const bool waits = pipeline_sends(job->pipeline) || config->delivery == DELIVERY_TRANSACTIONAL;
+
+    if (config_row_is_set(config, "batch.max.bytes")) {
+        return 1;
+    }
+    return memory_factor_for(&job->reader.memory,
+                             waits ? MEMORY_FOR_SENT_BATCHES : MEMORY_FOR_BATCHES);
+}
+
+void stage_limit_run(const struct job *job, struct batch_run *run)
+{
+    const struct config *config = job->runtime.config;
+    const int factor = stage_factor(job);
+
+    run->memory_max = pipeline_memory_max(
+        factor * config->memory_max_bytes + stage_cache_bytes(job), run->records);
+    run->rows_max = run->memory_max;
+    if (run->records->count > 1 && !config_row_is_set(config, "batch.max.bytes")) {
+        const int64_t size =
+            clamp((int64_t)records_size(run->records), factor * config->batch_max_bytes, INT64_MAX);
+
+        run->rows_max = clamp(ROWS_BATCHES_MAX * size, 1, run->memory_max);
+    }
+}
+
+int64_t stage_batch_bytes(const struct job *job)
+{
+    const int factor = job->has_large_batches ? BATCH_RUN_LARGE_FACTOR : stage_factor(job);
+    const int64_t for_memory = (int64_t)((double)(job->runtime.config->batch_max_bytes * factor) /
+                                         (1 + job->rows_surplus));
     const int64_t for_pages = job->page_limit.input_bytes;
 
     return for_pages > 0 && (for_memory == 0 || for_pages < for_memory) ? for_pages : for_memory;
@@ -72,6 +106,13 @@ void stage_size_next(struct job *job)
                     !pipeline_sends(job->pipeline) &&
                     batch->sql.set_aside <= batch->sql.records / DEAD_LETTERS_PART;
 
+    if (config->output_table != NULL && !config_row_is_set(config, "batch.max.bytes")) {
+        const double surplus = (double)rows_size(&job->active.outbox.rows) /
+                                   (double)(records_size(&job->active.records) + 1) -
+                               USUAL_ROWS_PART;
+
+        job->rows_surplus = surplus > 0 ? surplus : 0;
+    }
     job->has_large_batches = has_room && plan_next_at_once(&job->runtime, batch->limited_by) &&
                              read_bytes > READ_BATCHES_MIN * config->batch_max_bytes;
 }

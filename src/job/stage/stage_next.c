@@ -119,8 +119,8 @@ static int next_make_rows(struct job *job)
                                        .records = records,
                                        .limit = records->count,
                                        .partitions = next->partitions,
-                                       .two_clusters = job->runtime.config->two_clusters,
-                                       .memory_max = job->runtime.config->memory_max_bytes};
+                                       .two_clusters = job->runtime.config->two_clusters};
+        stage_limit_run(job, &next->run);
         output_table_begin(job->pipeline->table, &next->run);
     }
     return output_table_step(job->pipeline->table) ? 0 : REST_MS;

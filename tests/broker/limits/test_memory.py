@@ -279,3 +279,13 @@ def test_postgresql_refuses_a_backlog_of_wide_rows(new_case, database):
     database.run(f"CREATE TABLE t (n int CHECK (n < 0), {', '.join(f'c{i:060} int' for i in range(100))})")
     job = set_aside_within_a_pod(new_case, database, {"n": 1}, 4)
     assert job.rows("SELECT count(*) FROM set_aside_records") == [(4000,)]
+
+
+def test_records_that_become_large_rows_take_smaller_batches(new_case, database):
+    """Each record of 30 bytes gets a value or a flag for 350 columns."""
+    database.run(f"CREATE TABLE t ({', '.join(f'c{i} int' for i in range(350))})")
+    job = new_case({"in": 1}, **{"output.database": database.address, "output.table": "t"})
+    for _ in range(200):
+        job.feed(*[(None, {f"c{i % 350}": i}) for i in range(1000)])
+    relay_within(job, 128 * MIB - BESIDE)
+    assert database.rows("SELECT count(*) FROM t") == [(200_000,)]
