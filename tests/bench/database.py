@@ -120,11 +120,11 @@ def main() -> int:
             ratio = ratio_of_pairs(ours, other)
             job_us, server_us = map(statistics.median, zip(*bench.cpu_us))
             print(f"{kind:13} {ratio['median']:.2f} ({ratio['least']:.2f} to {ratio['most']:.2f}) of "
-                  f"{bench.beside(kind)[0]}; {statistics.median(ours) / 1000:.0f} and "
+                  f"the plain program; {statistics.median(ours) / 1000:.0f} and "
                   f"{statistics.median(other) / 1000:.0f} k/s; {bench.peak_mib:.0f} MiB; "
                   f"µs a row: {1e6 / statistics.median(ours):.1f} in all, CPU {job_us:.1f} in the job and {server_us:.1f} in PostgreSQL"
-                  + (f"; goal {GOALS[kind]}" if kind in GOALS else ""), flush=True)
-            missed |= ratio["median"] < GOALS.get(kind, 0) or bench.peak_mib > PEAK_MIB_MAX
+                  + f"; goal {GOALS[kind]}", flush=True)
+            missed |= ratio["median"] < GOALS[kind] or bench.peak_mib > PEAK_MIB_MAX
     peer.close()
     return int(missed)
 
