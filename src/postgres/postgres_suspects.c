@@ -15,6 +15,7 @@
 #include "postgres/postgres_writer.h"
 
 #include "base/count.h"
+#include "base/hash_set.h"
 #include "base/strbuf.h"
 #include "base/strlist.h"
 #include "table_constraints_sql.h"
@@ -29,7 +30,7 @@ enum {
 enum { CATALOG_KIND, CATALOG_NAME, CATALOG_TEXT, CATALOG_USED };
 
 struct cause {
-    char *broken; /* 't' or 'f' for each constraint */
+    char *broken; /* 't' or 'f' for each constraint, and 'd' for each default that is taken */
     size_t first; /* of its suspects: an index of the writer's rows */
     char *reason; /* of all its suspects; NULL = they are ordinary rows */
 };
@@ -52,7 +53,7 @@ struct inquiry {
     size_t asked_count;
     size_t sent_count;     /* of those; the others are in the arrays */
     struct buffer *arrays; /* the first and last number, the nulls, and one for each column_map */
-    char *nulls;           /* of one row: 't' for each null that is refused */
+    char *nulls;           /* of one row: 't' for each null that is refused, 'd' for a default */
 };
 
 /* ---- the catalog ---- */
@@ -249,12 +250,13 @@ static enum verdict inquiry_add_row(struct inquiry *inquiry, size_t at)
             continue;
         }
         if (flag != FLAG_VALUE) {
+            inquiry->nulls[i] = 'd'; /* the default may be the error, so this is another cause */
             has_own_values &= flag == FLAG_DEFAULT &&
                               (map->column->default_expr == NULL || !inquiry->columns[i].is_used);
         }
         if (column_map_may_refuse(map, value, flag)) {
             may_refuse = true;
-            inquiry->nulls[i] = value.size < 0 ? 't' : 'f';
+            inquiry->nulls[i] = value.size < 0 ? 't' : inquiry->nulls[i];
         }
     }
     inquiry->asked[inquiry->asked_count++] = at;
@@ -367,6 +369,34 @@ static bool inquiry_ask(struct inquiry *inquiry, enum verdict verdict, struct er
                       postgres_finish_rows(writer->postgres, inquiry_take_answer, inquiry, err)));
 }
 
+/* A row may lack its parent if a later row replaces it, since it is then left out (rounds.h). In a
+ * table with a CHECK, each row is written. */
+static void inquiry_clear_replaced(struct inquiry *inquiry)
+{
+    const struct postgres_writer *writer = inquiry->writer;
+    struct hash_set suspected = {0};
+    struct hash_set later = {0};
+
+    if (inquiry->foreign_keys.count == 0 || !writer_has_key(writer) ||
+        writer->def->postgres.has_row_checks) {
+        return;
+    }
+    for (size_t at = 0; at < writer->count; at++) {
+        if (inquiry->verdicts[at] == VERDICT_SUSPECT) {
+            (void)hash_set_add(&suspected, bytes_fnv(BYTES_FNV_FIRST, writer->rows[at].key));
+        }
+    }
+    for (size_t at = writer->count; at-- > 0;) {
+        const uint64_t key = bytes_fnv(BYTES_FNV_FIRST, writer->rows[at].key);
+
+        if (hash_set_has(&suspected, key) && !hash_set_add(&later, key)) {
+            inquiry->verdicts[at] = VERDICT_NONE;
+        }
+    }
+    hash_set_deinit(&suspected);
+    hash_set_deinit(&later);
+}
+
 /* ---- the causes ---- */
 
 /* NULL = the row isn't refused as a suspect. */
@@ -454,8 +484,11 @@ static bool inquiry_run(struct inquiry *inquiry, size_t from, struct err *err)
         }
     }
     writer->suspects.of_rows = mem_array(writer->from->rows->count, sizeof(uint32_t));
-    return inquiry_ask(inquiry, VERDICT_UNKNOWN, err) &&
-           inquiry_ask(inquiry, VERDICT_SUSPECT, err) && inquiry_try_all(inquiry, err);
+    if (!inquiry_ask(inquiry, VERDICT_UNKNOWN, err)) {
+        return false;
+    }
+    inquiry_clear_replaced(inquiry);
+    return inquiry_ask(inquiry, VERDICT_SUSPECT, err) && inquiry_try_all(inquiry, err);
 }
 
 bool postgres_suspects_find(struct postgres_writer *writer, size_t from, struct err *err)

@@ -19,6 +19,10 @@ enum user_sql_phase {
     USER_SQL_RUNNING,  /* the others */
 };
 
+/* From a function: the SQL is past one of our limits, so no record is the cause. SQLite's own
+ * statements never fail with this code. */
+enum { USER_SQL_PAST_LIMIT = SQLITE_RANGE };
+
 struct user_sql {
     struct ledger *ledger;
     char *file;

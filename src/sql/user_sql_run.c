@@ -89,6 +89,8 @@ bool user_sql_step_fail(struct user_sql *sql, const struct user_statement *state
         why = BATCH_RUN_NEEDS_MEMORY;
         sql->run->excess = EXCESS_MEMORY;
         break;
+    case USER_SQL_PAST_LIMIT:
+        return user_sql_error(sql, ERR_DECISION, statement->text, err);
     default:
         return user_sql_error(sql, ERR_CONTENT, statement->text, err);
     }

@@ -81,6 +81,9 @@ static regex_t *regexp_new(sqlite3_context *context, const char *pattern)
     }
     words = mem_print("REGEXP '%s': %s", TEXT_SHOWN(pattern), why);
     sqlite3_result_error(context, words, -1);
+    if (code == REG_ESIZE) {
+        sqlite3_result_error_code(context, USER_SQL_PAST_LIMIT);
+    }
     free(words);
     return NULL;
 }

@@ -140,6 +140,9 @@ bool plan_ranges(const struct planner *planner, const struct rate_split *split, 
         count++;
     }
     rate_split(split, shares, count, &batch->limited_by);
+    if (batch->limited_by == LIMITED_RECORDS && split->records_max == planner->run_records_max) {
+        batch->limited_by = LIMITED_MEMORY;
+    }
     batch->rate = (double)rate_split_rate(split);
     batch->ranges = mem_array(count, sizeof(*batch->ranges));
     count = 0;

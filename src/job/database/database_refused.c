@@ -571,6 +571,8 @@ bool database_refused_store(struct database_refused *refused, struct err *err)
     memcpy(outbox->rows.stamp, storing.stamp, STAMP_SIZE);
     for (size_t i = 0; sends && i < refused->count; i++) {
         ledger_refused_error_record(&refused->rows[i], storing.wall_ms, outbox);
+        free(refused->rows[i].value); /* the next copy can take its memory */
+        refused->rows[i].value = NULL;
     }
     are_found = outbox_find_outputs(outbox, &job->topics.outputs);
     assert(are_found);

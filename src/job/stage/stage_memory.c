@@ -50,7 +50,7 @@ int64_t stage_sort_bytes(const struct job *job)
 static int stage_factor(const struct job *job)
 {
     const struct config *config = job->runtime.config;
-    const bool waits = pipeline_sends(job->pipeline) || config->delivery == DELIVERY_TRANSACTIONAL;
+    const bool waits = pipeline_sends(job->pipeline) || job->delivery.transaction != NULL;
 
     if (config_row_is_set(config, "batch.max.bytes")) {
         return 1;

@@ -132,7 +132,8 @@ static bool table_run_write(struct table_run *table_run, struct target *target, 
     if (run->rows_max > 0 && table_run->fk_order.size > (size_t)run->rows_max) {
         run->excess = EXCESS_MEMORY;
         run->last = record;
-        return err_set(err, ERR_CONTENT, 0, "output.table: " BATCH_RUN_NEEDS_MEMORY);
+        return err_set(err, ERR_CONTENT, 0,
+                       "output.table: the rows exceed their part of memory.max.bytes");
     }
     return true;
 }

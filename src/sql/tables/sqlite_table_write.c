@@ -300,8 +300,6 @@ static bool row_may_have_unchanged_toast(const struct row *row, const struct tab
     return false;
 }
 
-/* An upsert checks NOT NULL before it finds the old row. So a write that leaves some columns
- * unchanged looks the row up first, and uses UPDATE if it exists. */
 static bool error_is_of_values(const struct err *err)
 {
     return err->kind == ERR_CONTENT &&
@@ -345,6 +343,8 @@ static bool writer_collect(const struct sqlite_writer *writer, const struct err 
     return true;
 }
 
+/* An upsert checks NOT NULL before it finds the old row. So a write that leaves some columns
+ * unchanged looks the row up first, and uses UPDATE if it exists. */
 static bool writer_write(const struct sqlite_writer *writer, struct row *row, struct err *err)
 {
     const struct table_def *def = writer->def;

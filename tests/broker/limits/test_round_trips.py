@@ -85,7 +85,8 @@ def test_more_memory_gives_larger_fetches_unless_the_line_is_slow(far_job, proxi
 def test_a_distant_backlog_gets_larger_fetches_unless_the_user_has_set_a_limit(far_job, proxied, limit):
     proxied[1].round_trip_s = 0.15
     job = far_job(1, {limit: 48 << 20} if limit else {})
-    job.feed(60_000, size=100, style="plain")
+    for first in range(0, 60_000, 2000):    # a record batch comes whole, however large it is
+        job.feed(2000, first=first, size=100, style="plain")
     fetches = proxied[1].add(let_pass(), api=Api.FETCH, client=job.name, times=None)
     assert job.service.run("--until-end") == 0, job.service.log_tail()
     largest = max(len(each.answer or b"") for each in fetches.hits)

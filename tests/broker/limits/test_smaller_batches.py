@@ -60,6 +60,15 @@ def test_sql_that_sends_too_much_takes_smaller_batches_and_then_larger_ones(new_
     assert sent(case) == sorted(keys)
     sizes = [size for size, in case.rows("SELECT records FROM batches ORDER BY batch")]
     assert max(sizes) > sizes[0], sizes
+    assert case.rows("SELECT count(*) FROM batches WHERE limited_by = 'records'") == [(0,)]
+
+
+def test_a_pattern_past_the_limits_stops_the_job_and_blames_no_record(new_case):
+    case = new_case({"in": 1}, sql="INSERT INTO output (value) SELECT value FROM batch WHERE value REGEXP '^.{1,4096}$'",
+                    **SMALL, **{"on.bad.record": "set-aside"})
+    feed(case, [1, 2])
+    assert "it is too large" in run(case, 77)
+    assert case.rows("SELECT count(*) FROM set_aside_records") == [(0,)]
 
 
 @BOTH_KINDS

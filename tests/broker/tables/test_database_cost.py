@@ -275,6 +275,25 @@ def test_a_row_gets_the_error_of_another_one_only_if_it_would_have_that_error(ne
     assert database.rows("SELECT count(*) FROM t") == [(200 - len(reasons),)]
 
 
+def test_the_error_of_a_default_goes_only_to_rows_that_take_it(new_case, database, postgres):
+    database.run(SHOPS + "CREATE TABLE t (id int, shop text REFERENCES shops, who text NOT NULL DEFAULT current_setting('app.who', true))")
+    reasons, _ = write_counted(new_case, database, postgres, [
+        {"id": n, "shop": "Rome" if n % 10 == 3 else "Oslo", **({} if n == 3 else {"who": "me"})} for n in range(200)])
+    assert [n for n in sorted(reasons) if "t_shop_fkey" in reasons[n]] == list(range(13, 200, 10))
+    assert '"who"' in reasons[3]
+
+
+def test_a_row_may_lack_its_parent_if_a_later_one_replaces_it_also_after_a_batch_with_refused_rows(new_case, database):
+    database.run(SHOPS + "CREATE TABLE t (id int PRIMARY KEY, shop text REFERENCES shops)")
+    case = new_case({"in": 1}, **{"output.table": "t", "output.table.key": "key", "output.database": database.address,
+                                  "on.bad.record": "keep", "batch.max.records": 200})
+    case.feed(*((str(n), {"shop": "Rome" if n in (5, 9) else "Oslo"}) for n in range(200)))
+    case.feed(*((str(n), {"shop": shop}) for n in range(200, 300) for shop in ("Rome" if n % 10 == 0 else "Oslo", "Oslo")))
+    case.until_end()
+    assert case.rows('SELECT "offset" FROM set_aside_records ORDER BY 1') == [(5,), (9,)]
+    assert database.rows("SELECT count(*) FROM t") == [(298,)]
+
+
 def test_a_triggers_exception_costs_one_round_trip_and_few_rows_are_written_twice(new_case, database, postgres):
     database.run("CREATE TABLE t (id int, cents int, place serial);" + TRIGGER)
     bad = [n for n in range(3000) if n % 100 == 53 or n in (1000, 1001, 1002, 2999)]

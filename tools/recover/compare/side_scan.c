@@ -287,8 +287,8 @@ bool side_scan_lookup(const struct side_scan *scan, const char *const *keys, siz
     const struct comparison *comparison = scan->comparison;
     struct buffer sql = {0};
 
-    /* The planner doesn't know that more lookups follow. At the usual cost of an index, it would read
-     * all of a table with up to a million rows for each of them. */
+    /* The planner doesn't know that more lookups follow. At the usual cost of an index, it would
+     * read all of a table with up to a million rows for each of them. */
     strbuf_add(&sql,
                "SET LOCAL random_page_cost = 0; SELECT n - 1, version, is_deleted, hashes, tid");
     if (values_bytes > 0) {
