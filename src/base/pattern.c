@@ -1,7 +1,7 @@
 /* glibc's regcomp has no limits. It recurses for each nested group, and copies what a count
- * repeats. Its memory grows with the square of the choices, and its time doubles with each
- * ambiguous way to match nothing. So a pattern is measured first. At the limits, regcomp needs 100
- * to 200 MiB. */
+ * repeats. Its memory grows with the square of the choices that no letter separates, and its time
+ * doubles with each ambiguous way to match nothing. So a pattern is measured first. At the limits,
+ * regcomp needs 100 to 200 MiB. */
 #include "base/pattern.h"
 
 #include "base/clamp.h"
@@ -13,6 +13,7 @@
 #include <string.h>
 
 enum { DEPTH_MAX = 100, LETTERS_MAX = 100000, CHOICES_MAX = 2500, AMBIGUITIES_MAX = 10 };
+enum { COPIES_AN_AMBIGUITY = 4 }; /* a count of what may be empty is cheaper than a loop of it */
 
 /* ---- the limits ---- */
 
@@ -20,6 +21,7 @@ enum { DEPTH_MAX = 100, LETTERS_MAX = 100000, CHOICES_MAX = 2500, AMBIGUITIES_MA
 struct part {
     int64_t letters;
     int64_t choices;     /* groups, alternatives, and what is optional */
+    int64_t separated;   /* the cost of other choices, which letters separate from these */
     int64_t ambiguities; /* as in (a*)* and (a?|b?), or an anchor that may follow another one */
     bool may_be_empty;
 };
@@ -31,14 +33,15 @@ struct measuring {
 
 static bool part_fits(const struct part *part)
 {
-    return part->letters <= LETTERS_MAX && part->choices <= CHOICES_MAX &&
-           part->ambiguities <= AMBIGUITIES_MAX;
+    return part->letters <= LETTERS_MAX && part->ambiguities <= AMBIGUITIES_MAX &&
+           part->choices * part->choices + part->separated <= (int64_t)CHOICES_MAX * CHOICES_MAX;
 }
 
 static void part_add(struct part *sum, const struct part *part)
 {
     sum->letters += part->letters;
     sum->choices += part->choices;
+    sum->separated += part->separated;
     sum->ambiguities += part->ambiguities;
 }
 
@@ -49,6 +52,7 @@ static void part_repeat(struct part *part, const char **at)
     int64_t least = sign == '+';
     int64_t most = sign == '?' ? 1 : -1;
     int64_t copies;
+    int64_t optional;
     char *end;
 
     if (sign == '{') {
@@ -60,9 +64,18 @@ static void part_repeat(struct part *part, const char **at)
         *at += strspn(*at, "}") > 0;
     }
     copies = clamp(most, least + (most < 0), INT64_MAX) + (most == 0);
+    optional = copies - least;
     part->letters *= copies;
-    part->choices = part->choices * copies + copies - least;
-    part->ambiguities = part->ambiguities * copies + (part->may_be_empty ? copies : 0);
+    part->separated *= copies;
+    if (part->may_be_empty) {
+        part->choices *= copies;
+        part->ambiguities *= copies;
+        part->ambiguities += most < 0 ? copies : (copies - 1) / COPIES_AN_AMBIGUITY + 1;
+    } else if (copies > 1) { /* a letter separates the copies, but each may be the first one */
+        part->separated += part->choices * (copies * part->choices + optional * optional);
+        part->ambiguities *= 2;
+    }
+    part->choices += optional;
     part->may_be_empty |= least == 0;
 }
 
@@ -149,7 +162,8 @@ void pattern_error(int code, const regex_t *regex, char *text_out, size_t size)
         return;
     }
     snprintf(text_out, size,
-             "it is too large: write fewer groups and smaller counts (see oncesinkd(8), Limits)");
+             "it is too costly: write fewer alternatives and smaller counts, and don't repeat what "
+             "may be empty (see oncesinkd(8), Limits)");
 }
 
 /* ---- Perl's classes ---- */

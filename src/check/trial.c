@@ -365,7 +365,7 @@ static bool run_batch(struct trial *trial, struct err *err)
     trial->run.lines = trial->lines;
     trial->run.memory_max = pipeline_memory_max(
         trial->config->memory_max_bytes + ledger_scratch_memory(), &trial->records);
-    trial->run.rows_max = trial->run.memory_max;
+    trial->run.outbox_max = trial->run.memory_max;
     serde_join(trial->serde, &trial->run);
     while (!run_once(trial, err)) {
         if (!trial_mend(trial, err)) {

@@ -10,8 +10,8 @@
 #include "base/err.h"
 #include "protocol/outbox.h"
 
-/* The end of the message when a run passes `memory_max`. */
-#define BATCH_RUN_NEEDS_MEMORY "needs more memory than memory.max.bytes"
+/* The end of the message when a run passes `memory_max` or `outbox_max`. */
+#define BATCH_RUN_NEEDS_MEMORY "needs more memory than memory.max.bytes allows"
 
 /* A large batch may take so many times the bytes of a usual one, and the time. */
 enum { BATCH_RUN_LARGE_FACTOR = 4 };
@@ -47,8 +47,8 @@ struct batch_run {
     bool is_large;              /* in a backlog of random keys */
     bool two_clusters;          /* an output may have an input's name */
     int64_t time_ms;            /* batch_time(), and the outputs' default timestamp */
-    int64_t memory_max;         /* bytes for SQLite, and as many for the outbox; 0 = no limit */
-    int64_t rows_max;           /* bytes of output.table's rows for PostgreSQL; 0 = no limit */
+    int64_t memory_max;         /* bytes for SQLite; 0 = no limit */
+    int64_t outbox_max;         /* bytes of its records and rows; 0 = no limit */
     int64_t sort_bytes;         /* to write the ledger's rows in key order; 0 = they aren't */
     bool (*stopped)(void *);    /* asked now and then while a statement runs; NULL = never */
     void *stopped_arg;

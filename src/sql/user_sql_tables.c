@@ -336,7 +336,7 @@ static int output_put(sqlite3_vtab *table, struct outbox_record *record)
     }
     outbox_add(run->outbox, record);
     mem_free_rare(made);
-    if (run->memory_max > 0 && outbox_size(run->outbox) > (size_t)run->memory_max) {
+    if (run->outbox_max > 0 && outbox_size(run->outbox) > (size_t)run->outbox_max) {
         return SQLITE_NOMEM; /* as if SQLite had no room for the row */
     }
     return SQLITE_OK;

@@ -33,6 +33,14 @@ patterns() {
     printf '%s\n' "^$(repeated '\\b' 10) ^$(repeated '\\b' 200)"
 }
 
+# The same with commas, which a list of topics can't have.
+counted_patterns() {
+    echo '^([a-z0-9-]{1,63}[.]){1,127}[a-z]{2,63}$ ^([a-z]{1,630}[.]){1,127}'
+    echo '^(a{0,50}b){1,300} ^(a{0,50}b){1,1000}'
+    echo '^(a*b*){1,36}$ ^(a*b*){1,300}$'
+    echo '^(([^x]*)?x){11}([^x]*)?$ ^((a*)?){20}(a*)*$'
+}
+
 @test "a file of SQL may have 16 MiB" {
     repeated ' ' $(((16 << 20) - 52)) >>p.sql
     [ "$(stat -c %s p.sql)" -eq $((16 << 20)) ]
@@ -66,7 +74,7 @@ patterns() {
         [ "$status" -eq 0 ]
         capped 64 --check -X "input.topics=$large"
         [ "$status" -eq 78 ]
-        [[ $output == *"input.topics"*"it is too large"* ]]
+        [[ $output == *"input.topics"*"it is too costly"* ]]
     done < <(patterns)
 }
 
@@ -78,15 +86,15 @@ patterns() {
         echo "INSERT INTO output (value) SELECT value REGEXP '$large' FROM batch" >p.sql
         capped 64 --try
         [ "$status" -eq 77 ]
-        [[ $output == *"REGEXP"*"it is too large"* ]]
-    done < <(patterns)
+        [[ $output == *"REGEXP"*"it is too costly"* ]]
+    done < <(patterns; counted_patterns)
 }
 
 @test "so has output.table.match" {
     sed -i /pipeline.sql/d job.conf
     capped 64 --check -X 'output.table={1}' -X 'output.table.match=((a{200}){200}){200}'
     [ "$status" -eq 78 ]
-    [[ $output == *"output.table.match: it is too large"* ]]
+    [[ $output == *"output.table.match: it is too costly"* ]]
 }
 
 @test "--try divides a sample that is too much for one run, and names a line that is too much alone" {

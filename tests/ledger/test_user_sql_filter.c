@@ -165,10 +165,10 @@ static void a_filter_that_fails_says_why(void **state)
     records.items[2].timestamp_ms = -2;
     run_text("INSERT INTO output (timestamp) SELECT timestamp FROM batch");
     assert_says(complaint.text, "'-2' is no timestamp");
-    usual.memory_max = 1;
+    usual.outbox_max = 1;
     run_text(FILTER);
     assert_says(complaint.text, "needs more memory");
-    usual.memory_max = 0;
+    usual.outbox_max = 0;
     usual.write_row = refuse_row;
     run_text(FILTER " WHERE offset = 4");
     assert_says(complaint.text, "out: offset 4, key of 7 bytes, parts 1");

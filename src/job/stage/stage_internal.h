@@ -82,7 +82,7 @@ int64_t stage_cache_bytes(const struct job *job);
 /* For the next batch's run. */
 int64_t stage_sort_bytes(const struct job *job);
 
-/* Sets `memory_max` and `rows_max` for the run's records. */
+/* Sets `memory_max` and `outbox_max` for the run's records. */
 void stage_limit_run(const struct job *job, struct batch_run *run);
 
 /* The most that the batch which is read next may take; 0 = no limit. */

@@ -24,7 +24,8 @@ enum {
     DEAD_LETTERS_PART = 10, /* with more than this part of a batch, the outputs need their memory */
     /* Rows with rising keys read hardly a page, and updates in key order about their own size. */
     READ_BATCHES_MIN = 2,
-    ROWS_BATCHES_MAX = 3, /* PostgreSQL's rows may be so many times as large as their batch */
+    OUTBOX_BATCHES_MAX = 3, /* an outbox may be so many times as large as its batch */
+    OUTBOX_OF_LIMIT = 8,    /* an outbox is in memory three times while it is stored */
 };
 
 /* A usual batch has room for PostgreSQL's rows of this part of its size. Rows take twice the memory
@@ -59,19 +60,24 @@ static int stage_factor(const struct job *job)
                              waits ? MEMORY_FOR_SENT_BATCHES : MEMORY_FOR_BATCHES);
 }
 
+/* SQL may send much for each batch, however small. So only a control group lowers its limit. */
 void stage_limit_run(const struct job *job, struct batch_run *run)
 {
     const struct config *config = job->runtime.config;
     const int factor = stage_factor(job);
+    const int64_t usual_bytes =
+        OUTBOX_BATCHES_MAX *
+        clamp((int64_t)records_size(run->records), factor * config->batch_max_bytes, INT64_MAX);
 
     run->memory_max = pipeline_memory_max(
         factor * config->memory_max_bytes + stage_cache_bytes(job), run->records);
-    run->rows_max = run->memory_max;
+    run->outbox_max = run->memory_max;
     if (run->records->count > 1 && !config_row_is_set(config, "batch.max.bytes")) {
-        const int64_t size =
-            clamp((int64_t)records_size(run->records), factor * config->batch_max_bytes, INT64_MAX);
+        const int64_t room = config->output_table != NULL && config->database != NULL
+                                 ? 0
+                                 : config->memory_limit_bytes / OUTBOX_OF_LIMIT;
 
-        run->rows_max = clamp(ROWS_BATCHES_MAX * size, 1, run->memory_max);
+        run->outbox_max = clamp(clamp(usual_bytes, room, INT64_MAX), 1, run->memory_max);
     }
 }
 

@@ -81,7 +81,7 @@ void staging_grow(const struct staging *staging)
     if (job->run_limit.batches_left == 0 || --job->run_limit.batches_left == 0) {
         *records_max = 0;
     } else if (run->load < LOAD_TO_GROW &&
-               (double)outbox_size(run->outbox) < LOAD_TO_GROW * (double)run->memory_max) {
+               (double)outbox_size(run->outbox) < LOAD_TO_GROW * (double)run->outbox_max) {
         /* A plan counts offsets, also those of transaction markers. A retry has only records. */
         const int64_t size =
             clamp(batch_planned(&job->active.plan), (int64_t)run->records->count, INT32_MAX);

@@ -129,7 +129,7 @@ static bool table_run_write(struct table_run *table_run, struct target *target, 
                  &(struct rows_origin){
                      .input = range->input, .partition = range->partition, .offset = input->offset},
                  is_one_partition);
-    if (run->rows_max > 0 && table_run->fk_order.size > (size_t)run->rows_max) {
+    if (run->outbox_max > 0 && table_run->fk_order.size > (size_t)run->outbox_max) {
         run->excess = EXCESS_MEMORY;
         run->last = record;
         return err_set(err, ERR_CONTENT, 0,

@@ -6,6 +6,7 @@ can take back. With ONCESINK_SOAK=1 the backlog is 5 GB.
 """
 
 import os
+import random
 import tempfile
 import threading
 import time
@@ -289,3 +290,12 @@ def test_records_that_become_large_rows_take_smaller_batches(new_case, database)
         job.feed(*[(None, {f"c{i % 350}": i}) for i in range(1000)])
     relay_within(job, 128 * MIB - BESIDE)
     assert database.rows("SELECT count(*) FROM t") == [(200_000,)]
+
+
+def test_sql_that_multiplies_its_input_stays_within_a_pod(new_case):
+    job = new_case({"in": 1}, sql="INSERT INTO output (key, value) SELECT each.value, batch.value || each.value "
+                                  "FROM batch, json_each(batch.value, '$.items') AS each", **{"output.create.topics": "true"})
+    for _ in range(4):
+        job.feed(*[(None, {"items": list(range(20)), "text": random.Random(n).randbytes(1000).hex()}) for n in range(1000)])
+    relay_within(job, 128 * MIB - BESIDE)
+    assert job.rows("SELECT sum(outputs) FROM batches") == [(80_000,)]

@@ -67,7 +67,7 @@ def test_a_pattern_past_the_limits_stops_the_job_and_blames_no_record(new_case):
     case = new_case({"in": 1}, sql="INSERT INTO output (value) SELECT value FROM batch WHERE value REGEXP '^.{1,4096}$'",
                     **SMALL, **{"on.bad.record": "set-aside"})
     feed(case, [1, 2])
-    assert "it is too large" in run(case, 77)
+    assert "it is too costly" in run(case, 77)
     assert case.rows("SELECT count(*) FROM set_aside_records") == [(0,)]
 
 
