@@ -42,7 +42,7 @@ char *arena_copy(struct arena *arena, const void *bytes, size_t size);
 void arena_free(struct arena *arena);
 
 /* From now on freed memory stays for some seconds, also in large pieces. For a job that needs the
- * same megabytes for each batch: the system's fresh pages cost it a twentieth of its time. */
+ * same megabytes again and again: the system's fresh pages cost it a twentieth of its time. */
 void mem_keep_longer(void);
 
 /* For a block that is mostly NULL, at each record: jemalloc's free() goes its slow way then. */

@@ -59,7 +59,8 @@ static void the_default_of_batch_max_records_yields_to_a_limit_by_rate(void **st
         struct config *config = config_case_good(CASES[i].settings);
         const struct ledger_identity identity = {0};
         struct runtime runtime = {.config = config, .identity = &identity};
-        const struct planner planner = {.runtime = &runtime, .tick = {.interval_ms = 600000}};
+        const struct planner planner = {
+            .runtime = &runtime, .reader = &(struct reader){0}, .tick = {.interval_ms = 600000}};
         struct rate_estimate estimate;
         struct rate_share share = {.latest = 1200000, .cap = config_cap_of(config, "in", 0)};
         struct rate_split split;

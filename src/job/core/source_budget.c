@@ -17,6 +17,7 @@
 #include "base/clamp.h"
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/mem.h"
 #include "kafka/client_conf.h"
 
 #include <assert.h>
@@ -180,10 +181,16 @@ static bool source_add_to_factor(struct source *source, const struct source_part
     struct memory_factor *factor = source->factor;
     rd_kafka_t *client = partition->consumer->client;
     const size_t room_before = room(source);
+    const int before = memory_factor_for(factor, MEMORY_FOR_SEND_WINDOW); /* it rises first */
 
     factor->input_round_trip_us = rd_kafka_round_trip(client);
     if (!memory_factor_add(factor, partition->taken_bytes, clock_monotonic_ms())) {
         return false;
+    }
+    if (memory_factor_for(factor, MEMORY_FOR_SEND_WINDOW) > before) {
+        mem_keep_longer();
+    } else if (memory_factor_for(factor, MEMORY_FOR_SEND_WINDOW) < before) {
+        mem_trim();
     }
     for (size_t i = 0; i < source->consumer_count; i++) {
         rd_kafka_fetch_factor_set(source->consumers[i]->client,
