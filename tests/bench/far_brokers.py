@@ -10,7 +10,8 @@ franz                   franz/, with a transaction for each poll
 
 A proxy holds the broker's answers to the job for the delay. Records are JSON of 400 bytes, with lz4.
 
-rate      A backlog, timed from the job's start to its exit. The jobs take turns, after a warm-up.
+rate      A backlog, timed from the job's start to its exit. The jobs take turns, after a warm-up. The CPU
+          times of job, broker and proxy, and the idle time in the middle of the run, show what holds the rate.
 latency   500 records a second, from the broker's append until a read_committed consumer has the copy, or PostgreSQL
           commits the row. That consumer has no delay. The first third of the records isn't counted.
 
@@ -21,6 +22,7 @@ import argparse
 import collections
 import contextlib
 import itertools
+import os
 import pathlib
 import re
 import statistics
@@ -62,6 +64,12 @@ class Case(NamedTuple):
 
 def written_mib(pid: int) -> float:
     return int(re.findall(r"^write_bytes: (\d+)", pathlib.Path(f"/proc/{pid}/io").read_text(), re.M)[0]) / 2**20
+
+
+def idle_percent(samples: list[list[int]]) -> float:
+    """Of one core, in the middle half of a run. A sample is the first line of /proc/stat."""
+    ticks = [after - before for before, after in zip(samples[len(samples) // 4], samples[3 * len(samples) // 4])]
+    return 100 * (os.cpu_count() or 1) * (ticks[3] + ticks[4]) / max(sum(ticks[:8]), 1)
 
 
 class Bench:
@@ -116,11 +124,13 @@ class Bench:
             self.feed(self.backlogs[case.partitions], case.partitions, count)
         with self.job(case, self.backlogs[case.partitions], count, "--until-end") as (command, output, folder):
             before_s, proxy_before_s = cpu_s(self.kafka.process.pid), time.process_time()
-            run = measure(command, folder)
+            samples: list[list[int]] = []
+            run = measure(command, folder, lambda: samples.append([*map(int, pathlib.Path("/proc/stat").read_text().split()[1:9])]))
             broker_s, proxy_s = cpu_s(self.kafka.process.pid) - before_s, time.process_time() - proxy_before_s
             assert self.arrived(case, output) == count
         return {"k/s": count / run["wall_s"] / 1000, "MiB": run["peak_mib"], "% CPU": 100 * run["cpu_s"] / run["wall_s"],
-                "% broker": 100 * broker_s / run["wall_s"], "% proxy": 100 * proxy_s / run["wall_s"]}
+                "% broker": 100 * broker_s / run["wall_s"], "% proxy": 100 * proxy_s / run["wall_s"],
+                "% idle": idle_percent(samples)}
 
     def latency(self, case: Case) -> Figures:
         third = self.asked.seconds * RECORDS_PER_S // 3
