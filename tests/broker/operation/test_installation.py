@@ -214,14 +214,14 @@ def test_a_second_job_has_its_settings_from_the_first(at, machine, secured):
 
 @in_full_size
 def test_a_stale_and_a_lost_ledger_are_mended_as_the_manual_tells(at, machine, secured):
-    """oncesink-troubleshooting(7): its commands as they stand there, typed by root."""
+    """oncesink-troubleshooting(7) and oncesink-recover(8): the commands as they stand there, typed by root."""
     edit(machine, broker_address(secured.bootstrap))
     run(machine, SET_UP + NEW_JOB)
     await_copied(machine, at, COUNT)
 
     recover = "oncesink-recover.8"
     stop, mend = blocks("oncesink-troubleshooting.7", "When a job has stopped with 77")
-    with_backup, without = blocks("oncesink-troubleshooting.7", "A lost or damaged ledger")
+    with_backup, without = blocks(recover, "A lost or damaged ledger")
 
     def shell(*lines):
         return machine.run("set -e\n" + stop + "".join(lines), timeout_s=120 * SLOWNESS).stdout

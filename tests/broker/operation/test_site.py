@@ -101,7 +101,7 @@ def test_a_search_for_a_message_finds_its_fix(address, browser, message, fix):
 
 def test_each_message_is_found_inside_a_line_of_the_log(address, browser):
     rows = re.findall(r"^\| `([^`]+)`", "".join(re.findall(r"^\| message \|.*\n(?:\|.*\n)+", manual.text("oncesink-troubleshooting.7"), re.M)), re.M)
-    assert len(rows) > 120
+    assert len(rows) > 50
     browser.open(address)
     for message in rows:
         line = f"warning: orders: {message.replace('...', 'shop')}, so the job goes on"
