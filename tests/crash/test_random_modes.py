@@ -226,7 +226,7 @@ class Copies(Life):
         self.judge_so_far()
         self.counts["comparisons"] += 1
 
-    # the steps in oncesink-sharing(7), *Changing a job*
+    # the steps in oncesink-availability(7), *Changing a job*
 
     def prepare_to_share(self):
         """From one process to several, 1 and 2: with transactions, until it copies, and stopped in order."""

@@ -27,7 +27,7 @@ from service import SLOWNESS, program
 
 TOOLS = pathlib.Path(__file__).resolve().parents[2] / "tools"
 MANIFESTS = TOOLS / "kubernetes"
-PAGE = "oncesink-kubernetes.7"
+PAGE = "oncesink-production.7"
 WAIT_S_MAX = 120 * SLOWNESS
 ENVIRONMENT = ["PATH=/opt:/usr/sbin:/usr/bin", "HOME=/"]
 

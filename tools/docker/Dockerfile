@@ -1,7 +1,7 @@
 # Oncesink in a container. In a clone:
 #     docker build -f tools/docker/Dockerfile -t oncesink .
 #     docker run -v orders:/var/lib/oncesink -v ./orders.conf:/etc/oncesink/job.conf:ro oncesink
-# For Kubernetes see oncesink-kubernetes(7).
+# For Kubernetes see oncesink-production(7).
 FROM debian:12-slim AS build
 WORKDIR /oncesink
 # Debian's GCC and CMake are too old. The libraries are Debian's.

@@ -1,6 +1,6 @@
 # The job "orders", with a table that Kafka keeps: one pod works, and one is its standby. Neither has a
 # persistent volume. Use it instead of job.yaml. Set the image, the brokers, the topics and the SQL.
-# oncesink-kubernetes(7) has the steps.
+# oncesink-production(7) has the steps.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -1,5 +1,5 @@
 # The job "orders", with its ledger on a volume. Set the image, the brokers and the topics.
-# oncesink-kubernetes(7) has the steps, and the command that creates the Secret.
+# oncesink-production(7) has the steps, and the command that creates the Secret.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -1,5 +1,5 @@
 # A pod for oncesink-recover, with the settings and the secrets of shared.yaml or failover.yaml.
-# Give it the job's image. Scale the job to 0 first: see oncesink-kubernetes(7).
+# Give it the job's image. Scale the job to 0 first: see oncesink-production(7).
 apiVersion: v1
 kind: Pod
 metadata:

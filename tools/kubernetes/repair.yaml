@@ -1,6 +1,6 @@
 # Repairs the tables of the job "orders" after each migration of their source, and never deletes a row.
 # It has the settings and the secrets of job.yaml or shared.yaml. Give it the job's image.
-# oncesink-kubernetes(7) has the steps.
+# oncesink-production(7) has the steps.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -1,5 +1,5 @@
 # The job "orders", shared by three pods without persistent volumes. Use it instead of job.yaml. Set
-# the image, the brokers and the topics. oncesink-kubernetes(7) has the steps, also for PostgreSQL.
+# the image, the brokers and the topics. oncesink-production(7) has the steps, also for PostgreSQL.
 apiVersion: v1
 kind: ConfigMap
 metadata:

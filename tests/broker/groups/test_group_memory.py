@@ -104,7 +104,7 @@ def test_a_shared_start_knows_of_batches_that_were_idempotent(new_members):
 
 @pytest.mark.parametrize("step", ["mark-after", None])
 def test_one_of_several_goes_on_alone_in_idempotent_mode(members, step):
-    """As oncesink-sharing(7) says. The outputs have records of the other ledger, too."""
+    """As oncesink-availability(7) says. The outputs have records of the other ledger, too."""
     begin(members)
     members.start(0)
     await_true("it has the other's partitions, too", lambda: sum(
@@ -119,7 +119,7 @@ def test_one_of_several_goes_on_alone_in_idempotent_mode(members, step):
 
 
 def test_records_are_sent_again_from_offsets_that_a_person_has_set(members):
-    """As oncesink-sharing(7) says. The other machine's ledger knows nothing of it."""
+    """As oncesink-availability(7) says. The other machine's ledger knows nothing of it."""
     begin(members)
     source = next(iter(members.inputs))
     set_offsets(members, {source: {"0": 10, "1": 20}})

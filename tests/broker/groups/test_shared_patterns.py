@@ -163,7 +163,7 @@ def test_a_job_skips_old_records_alone_then_is_shared_and_goes_back(new_scene, t
     scene = new_scene(way, **{"group.leave.on.stop": "false"})
     scene.add("a", 98, 99)
     assert scene.service.run("--set", "auto.offset.reset=latest") == 78
-    *options, _ = shlex.split(blocks("oncesink-sharing.7", "Topic patterns")[0].split(" oncesinkd ")[1])
+    *options, _ = shlex.split(blocks("oncesink-availability.7", "Topic patterns")[0].split(" oncesinkd ")[1])
     assert scene.service.run(*options) == 0, scene.service.log_tail()
     assert set(group_offsets(topics, scene.service).values()) == {1}
 

@@ -1,4 +1,4 @@
-"""oncesink-kubernetes(7) without Kubernetes: its commands as they stand there, and the manifests with no other edit
+"""oncesink-production(7) without Kubernetes: its kubectl commands as they stand, and the manifests with no other edit
 than the brokers' address, on a real Kafka with TLS, a password and ACLs. pods.py stands in for kubelet and kubectl."""
 
 import contextlib
@@ -24,7 +24,7 @@ TOPICS = {"orders": {"partitions": 3}, "orders-copy": {"partitions": 3}}
 _, START, RESTART = blocks(PAGE, "Starting a job")
 SECRET = START.splitlines()[0]
 TAKE_VOLUME, MEND, GIVE_BACK = blocks(PAGE, "When a pod restarts with 77")
-BACK_UP, RESTORE = blocks(PAGE, "Backups")
+BACK_UP, RESTORE = blocks(PAGE, "Backups of a pod")
 START_SHARED, TO_POSTGRES, STOP_SHARED = blocks(PAGE, "A shared job")
 START_FAILOVER, = blocks(PAGE, "A job with a standby")
 FROM_SOURCE, START_REPAIR = blocks(PAGE, "Repairing a copy of a database")
@@ -180,7 +180,7 @@ def test_a_shared_copy_is_recovered_after_77(at, node):
 
 
 def test_a_standby_keeps_the_table_through_a_lost_pod_an_update_and_77(at, node):
-    grants = blocks("oncesink-failover.7", "Setting it up")[0].splitlines()[1:]
+    grants = blocks("oncesink-availability.7", "Setting it up")[0].splitlines()[1:]
     at("acls", user="orders", acls=[
         [line.split()[-2][2:].replace("-", "_"), line.split()[-1], right.replace("Configs", "_configs")]
         for line in grants for right in re.findall(r"--operation (\w+)", line)])

@@ -1,4 +1,4 @@
-"""The manifests and the kubectl commands of oncesink-kubernetes(7), at a real API server with its controllers. The
+"""The manifests and the kubectl commands of oncesink-production(7), at a real API server with its controllers. The
 namespace enforces the Pod Security level `restricted`. There is no node, so pods stay pending and never get ready."""
 
 import json
@@ -46,7 +46,7 @@ def test_the_job_hands_its_volume_to_the_recovery_pod_and_gets_it_back(plane):
     claim = "spec.volumes[*].persistentVolumeClaim.claimName"
     _, start, restart = blocks(PAGE, "Starting a job")
     take_volume, mend, give_back = blocks(PAGE, "When a pod restarts with 77")
-    back_up, restore = blocks(PAGE, "Backups")
+    back_up, restore = blocks(PAGE, "Backups of a pod")
     follow(plane, start)
     await_pods(plane, "metadata.name", "orders-0")
     await_pods(plane, claim, "ledger-orders-0")

@@ -1,4 +1,4 @@
-"""The Debian package: on a machine with systemd as oncesink-systemd(7) tells, and from a clone on bare Debians."""
+"""The Debian package: on a machine with systemd as oncesink-production(7) tells, and from a clone on bare Debians."""
 
 import functools
 import http.server
@@ -77,7 +77,7 @@ def test_its_programs_are_hardened(package, tmp_path):
 def test_it_installs_upgrades_and_goes(package, new_job):
     job = new_job()
     job.feed(COUNT)
-    steps = "".join(blocks("oncesink-systemd.7", heading)[0] for heading in ("The Debian package", "Running a job as a service"))
+    steps = "".join(blocks("oncesink-production.7", heading)[0] for heading in ("The Debian package", "Running a job as a service"))
     with Machine() as machine:
         old_files = files_of_ours(machine)
         editor = machine.path("/usr/local/bin/editor")
