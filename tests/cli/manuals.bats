@@ -234,24 +234,27 @@ for kind, settings, rows in kinds:
 END
 }
 
-# ── oncesink-ledger(7) ──────────────────────────────────────────────────────────────────────────
+# ── oncesink-monitoring(7) ──────────────────────────────────────────────────────────────────────
 
-@test "oncesink-ledger(7) has each view with its columns" {
+@test "oncesink-monitoring(7) has each view with its columns" {
     make_ledger orders.db
     sqlite3 orders.db "SELECT name || ': ' || (SELECT group_concat(name, ', ') FROM pragma_table_info(v.name))
                        FROM sqlite_schema v WHERE type = 'view' AND name NOT LIKE 'oncesink%'" | sort >in_ledger
     [ "$(wc -l <in_ledger)" -ge 6 ]
-    sed -n '/^| view |/,/^$/s/^| \(`.*`\) | .* | \(.*\) |$/\1: \2/p' "$man/oncesink-ledger.7.md" |
+    sed -n '/^| view |/,/^$/s/^| \(`.*`\) | .* | \(.*\) |$/\1: \2/p' "$man/oncesink-monitoring.7.md" |
         tr -d '`' | sort | diff - in_ledger
 }
 
-# ── oncesink-monitoring(7) ──────────────────────────────────────────────────────────────────────
-
-@test "the rule file has the alerts of oncesink-monitoring(7)" {
-    awk '$0 == "## Alerts" { on = 1 } on && /^```/ { if (++fences == 2) exit; next } fences' \
-        "$man/oncesink-monitoring.7.md" | sed 's/  *#.*//' >manual
-    [ "$(wc -l <manual)" -ge 13 ]
-    sed -n 's/^ *expr: //p' "$root/tools/prometheus/alerts.yml" | diff manual -
+@test "oncesink-monitoring(7) names the rule file, and describes each metric of its alerts" {
+    page=$man/oncesink-monitoring.7.md
+    grep -qF '(../../tools/prometheus/alerts.yml)' "$page"
+    sed -n 's/^ *expr: //p' "$root/tools/prometheus/alerts.yml" >alerts
+    [ "$(wc -l <alerts)" -ge 13 ]
+    grep -oE 'oncesink_[a-z_]+' alerts | sort -u >metrics
+    [ "$(wc -l <metrics)" -ge 10 ]
+    while read -r metric; do
+        grep -q "^| \`$metric\` " "$page" || { echo "$metric is missing"; return 1; }
+    done <metrics
 }
 
 # ── oncesink-simulate(1) ────────────────────────────────────────────────────────────────────────

@@ -1,6 +1,6 @@
 """What the manuals in src/man, README.md and CHANGELOG.md tell people to type.
 
-    new_job, move, *_ = blocks("oncesink-systemd.7", "Running a job as a service")
+    new_job, move, *_ = blocks("oncesink-production.7", "Running a job as a service")
 """
 
 import pathlib

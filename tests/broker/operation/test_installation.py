@@ -1,4 +1,4 @@
-"""A job as a service, as oncesink-systemd(7) tells an administrator to set it up: its commands as they stand
+"""A job as a service, as oncesink-production(7) tells an administrator to set it up: its commands as they stand
 there, the sample of the settings with no other edits than it names, the unit with all that it forbids,
 under a systemd, on a real Kafka."""
 
@@ -19,7 +19,7 @@ from secured import SecuredKafka
 from service import PRESET, SLOWNESS
 from trouble import await_true
 
-PAGE = "oncesink-systemd.7"
+PAGE = "oncesink-production.7"
 COUNT = 3000
 PASSWORD = "correct horse ${battery} # staple"
 INSTALL = "cmake --install build/release"
@@ -204,7 +204,7 @@ def test_a_second_job_has_its_settings_from_the_first(at, machine, secured):
     at("feed", topics={"returns": [0, 1, 2]}, count=COUNT, seed=3)
     edit(machine, broker_address(secured.bootstrap))
     run(machine, SET_UP + NEW_JOB)
-    run(machine, blocks("oncesink-systemd.7", "Several jobs")[0])
+    run(machine, blocks(PAGE, "Several jobs")[0])
     machine.run("systemctl enable --now oncesinkd@returns")
     await_copied(machine, at, COUNT, "returns")
     await_copied(machine, at, COUNT)

@@ -256,7 +256,7 @@ def test_the_job_with_sql_counts_every_sale(machine, follow, topics):
 
 
 def test_the_same_job_goes_on_as_a_service(machine, follow, copied, topics):
-    said = follow(blocks("oncesink-systemd.7", "Running a job as a service")[1])
+    said = follow(blocks("oncesink-production.7", "Running a job as a service")[1])
     assert "active (running)" in said, said
 
     topics("feed", topics={"orders": [0, 1, 2]}, count=RECORDS, seed=3)

@@ -20,7 +20,7 @@ BUILD_S_MAX = 3000
 def install_the_archive(machine):
     """As README says for a user, and then for the service."""
     home = machine.run("set -e\n" + blocks("README", "Get it")[0] + "command -v oncesinkd\n"
-                       + blocks("oncesink-systemd.7", "The archive")[0], folder=CHECKOUT, timeout_s=BUILD_S_MAX)
+                       + blocks("oncesink-production.7", "The archive")[0], folder=CHECKOUT, timeout_s=BUILD_S_MAX)
     assert "\n/root/oncesink-" in home.stdout, home.stdout
     return "/usr/local/sbin/oncesinkd"
 

@@ -354,8 +354,8 @@ def test_the_manuals_tables_and_grants_are_enough(new_job, database, name):
                  + f"GRANT SELECT, INSERT, UPDATE, DELETE ON oncesink_job TO {role}")
     feed(job, 1, 100)
     job.until_end(77)
-    assert "oncesink-sharing(7), In PostgreSQL" in job.service.log() and check(job).returncode == 77
-    database.run(blocks("oncesink-sharing.7", "In PostgreSQL")[0].replace("loader", role))
+    assert "oncesink-availability(7), In PostgreSQL" in job.service.log() and check(job).returncode == 77
+    database.run(blocks("oncesink-availability.7", "In PostgreSQL")[0].replace("loader", role))
     checked = check(job)
     assert checked.returncode == 0, checked
     job.until_end()

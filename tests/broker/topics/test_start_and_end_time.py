@@ -152,7 +152,7 @@ def test_no_command_is_advised_that_would_lose_rows(hourly, topics):
 def test_a_changed_start_of_a_shared_job_names_the_manual(hourly):
     job = hourly("shared", range(2))
     run(job, at(1))
-    assert re.search(CHANGED + "oncesink-sharing", run(job, "earliest"))
+    assert re.search(CHANGED + "oncesink-availability", run(job, "earliest"))
 
 
 def test_a_start_that_asks_for_no_move_gives_no_warning(hourly, topics):
