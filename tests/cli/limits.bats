@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# The limits of files and regular expressions in oncesinkd(8): at each limit and past it, with little
+# The limits of files and regular expressions in oncesink-limits(7): at each limit and past it, with little
 # memory and CPU time.
 
 setup() {
