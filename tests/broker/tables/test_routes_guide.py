@@ -79,7 +79,8 @@ def test_the_list_fills_its_tables_and_changes_as_the_guide_says(follow, loaded,
 
 @pytest.mark.parametrize("where", ["ledger", "postgres"])
 def test_a_table_that_a_value_has_named_can_be_dropped(new_case, database, name, where):
-    create, in_postgres, in_ledger = blocks("oncesink-postgres.7", "The table oncesink_route")
+    create, = blocks("oncesink-postgres.7", "The table oncesink_route")
+    in_postgres, in_ledger = blocks(PAGE, "Dropping a table")
     case = new_case({}, **{"output.table.rules": "append", "output.create.tables": "true", "output.table": "{route}",
                            "output.table.route": "$.type", "output.table.route.others": "create"})
     case.topics("create_topics", topics={f"{case.name}-in": {"partitions": 1}})
