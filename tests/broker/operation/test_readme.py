@@ -15,6 +15,7 @@ from kafka import java
 from machine import CHECKOUT, Machine
 from manual import blocks, resembles
 from service import SLOWNESS
+from steering import STEERING
 
 README = (CHECKOUT / "README.md").read_text()
 ADDRESS = "localhost:9092"
@@ -74,17 +75,30 @@ def copied(follow):
 
 
 class Payments:
-    """The service of README's first job and of the tutorial."""
+    """README's and the tutorial's job. It begins in root's home folder, and may become a service."""
     UNIT = "oncesinkd@payments"
-    LOG = f"journalctl -u {UNIT} -o cat"
+    IS_RUNNING = "kill -0 $(cat payments.pid)"
 
     def __init__(self, machine, follow, topics):
         self.machine, self.follow, self.topics = machine, follow, topics
         self.settings = {}
+        self.file, self.ledger, self.log = "payments.conf", "payments.db", "cat payments.log"
 
     def set(self, lines):
         self.settings.update({line.split()[0]: line for line in lines.splitlines(keepends=True)})
-        self.follow(f"cat >/etc/oncesink/payments.conf <<END\n{''.join(self.settings.values())}END")
+        self.follow(f"cat >{self.file} <<END\n{''.join(self.settings.values())}END")
+
+    def become_a_service(self):
+        """Takes the ledger along, if there is one."""
+        self.file, self.ledger = "/etc/oncesink/payments.conf", "/var/lib/oncesink/payments/payments.db"
+        self.log = f"journalctl -u {self.UNIT} -o cat"
+        self.follow(f"install -m 644 payments.conf {self.file}\n"
+                    "if [ -e payments.db ]; then\n"
+                    "    mkdir -p /var/lib/oncesink/payments && mv payments.db* /var/lib/oncesink/payments/\n"
+                    f"fi\nsystemctl enable --now {self.UNIT}")
+
+    def await_exit(self):
+        self.follow(f"while {self.IS_RUNNING}; do sleep 0.1; done")
 
     def shows(self, commands, sample, within_s=0):
         deadline = time.monotonic() + within_s * SLOWNESS
@@ -97,11 +111,14 @@ class Payments:
         return self.shows(commands, sample, within_s=120)
 
     def value(self, sql):
-        return json.loads(self.follow("sqlite3 -readonly -cmd '.timeout 60000' /var/lib/oncesink/payments/payments.db "
+        return json.loads(self.follow(f"sqlite3 -readonly -cmd '.timeout 60000' {self.ledger} "
                                       + shlex.quote(sql)).strip() or "null")
 
     def await_true(self, sql):
-        await_true(self.machine, self.UNIT, lambda: self.value(sql))
+        deadline = time.monotonic() + 120 * SLOWNESS
+        while not self.value(sql):
+            assert time.monotonic() < deadline, self.follow(self.log)
+            time.sleep(0.5)
 
     def ends(self, topic):
         return {topic: {number: each["high"] for number, each in self.topics("ends", topics=[topic])[topic].items()}}
@@ -117,9 +134,12 @@ class Payments:
 
 @pytest.fixture
 def payments(machine, follow, topics):
-    """Leaves no trace of the job, since two tests begin it."""
-    yield Payments(machine, follow, topics)
-    follow(f"systemctl disable --now {Payments.UNIT}; rm -r /var/lib/oncesink/payments\n"
+    """Leaves no trace of the job, since several tests begin it."""
+    job = Payments(machine, follow, topics)
+    yield job
+    follow(f"if {job.IS_RUNNING}; then kill $(cat payments.pid); fi")
+    job.await_exit()
+    follow(f"systemctl disable --now {Payments.UNIT}; rm -rf /var/lib/oncesink/payments payments.*\n"
            "journalctl --sync; journalctl --rotate --vacuum-size=1")
     topics("delete_group", group="payments")
     topics("delete_topics", topics=["payments", "payments-copy"])
@@ -129,17 +149,23 @@ def step(heading):
     return blocks("oncesink-tutorial.7", heading)
 
 
-def test_the_first_job_runs_as_a_service_under_its_limits(payments, follow, topics):
-    settings, start, query, batches, inspect = blocks("README", FIRST_JOB)
+@pytest.mark.parametrize("way", ["shell", "service"])
+def test_the_first_job_runs_under_its_limits(payments, follow, topics, way):
+    settings, start, inspect = blocks("README", FIRST_JOB)
     topics("create_topics", topics={"payments": {"partitions": 3}})
     topics("feed", topics={"payments": [0, 1, 2]}, count=4500)
     payments.set(settings)
-    follow(start)
+    if way == "shell":
+        follow(f"{start.strip()} >payments.log 2>&1 &\necho $! >payments.pid")
+    else:
+        payments.become_a_service()
+    payments.soon_shows(payments.log, "…ready: job 'payments'")
     payments.await_true("SELECT records = 4500 FROM totals")
-    payments.shows(query, batches)
+    limits = payments.value("SELECT json_group_array(limited_by) FROM (SELECT * FROM batches ORDER BY batch LIMIT 4)")
+    assert limits[:2] == ["initial"] * 2 and len(limits) == 4 and set(limits[2:]) <= {"cap", "estimator"}, limits
     assert payments.value("SELECT records FROM batches WHERE batch = 1") == 300
     assert payments.value("SELECT max(records) FROM batches") <= 1500
-    said = follow(inspect)
+    said = follow(inspect.replace("payments.conf", payments.file))
     assert "4,500 records in, 4,500 out" in said and "exactly once, with 4,500 records" in said, said
     assert payments.assert_copied_once() == 4500
 
@@ -151,26 +177,48 @@ def follow_the_first_run(payments, follow):
     payments.set(settings)
     payments.shows(*step("2. Check them"))
 
-    start, log, first_lines = step("3. Start the service")
+    start, log, first_lines = step("3. Start the job")
     follow(start)
     payments.soon_shows(log, first_lines)
     payments.soon_shows(*step("4. See what limited each batch"))
-    payments.soon_shows(*step("5. See how far behind it is"))
+    payments.soon_shows(*step("5. See the lag"))
 
-    kill, log, next_lines, audit, proof = step("6. Kill it")
+    kill, restart, next_lines, audit, proof = step("6. Kill the job")
     follow(kill)
+    payments.await_exit()
+    follow(restart)
     payments.soon_shows(log, first_lines + next_lines)
     payments.shows(audit, proof)
     assert payments.value("SELECT max(records) FROM batches") <= 1500
 
-
-def follow_the_new_limits(payments, follow):
     line, reload, logged = step("7. Change a limit")
     payments.set(line)
     follow(reload)
-    payments.soon_shows(payments.LOG, logged)
+    payments.soon_shows(log, logged)
+    payments.await_true("SELECT max(records) > 1500 FROM batches")
 
-    create, lines, restart, query, lags = step("8. Cap only one topic")
+    follow(*step("8. Stop the job"))
+    payments.await_exit()
+    assert payments.assert_copied_once() > 0
+    payments.set(settings)      # the first cap again, so that a reload can change it once more
+
+
+def follow_the_kill_of_the_service(payments, follow):
+    kill, log, next_lines, audit, proof = STEERING["kill"]
+    payments.become_a_service()
+    payments.soon_shows(log, next_lines)
+    follow(kill)
+    payments.soon_shows(log, next_lines + next_lines)
+    payments.shows(audit, proof)
+
+
+def follow_the_new_limits(payments, follow):
+    line, reload, logged = STEERING["reload"]
+    payments.set(line)
+    follow(reload)
+    payments.soon_shows(payments.log, logged)
+
+    create, lines, restart, query, lags = STEERING["cap one topic"]
     follow(create)
     payments.set(lines)
     follow(restart)
@@ -183,19 +231,19 @@ def follow_the_outage_and_the_flood(payments, follow, topics):
     def feed(count):
         topics("feed", topics={"payments": [0, 1, 2]}, count=count)
 
-    outage, paused, mend, choice, accept, passed = step("9. Go on after an outage")
+    outage, paused, mend, choice, accept, passed = STEERING["outage"]
     follow(f"systemctl stop {payments.UNIT}")
     assert payments.assert_copied_once() > 0
     feed(3)     # a backlog, however long the steps before took
     follow(outage)
-    payments.soon_shows(payments.LOG, paused)
+    payments.soon_shows(payments.log, paused)
     said = payments.shows(f"set +e\n{mend}[ $? = 77 ]", choice)
     assert resembles(blocks("oncesink-recover.8", "mend")[0], said), said
     follow(accept)
-    payments.soon_shows(payments.LOG, passed)
+    payments.soon_shows(payments.log, passed)
     payments.await_true("SELECT lag = 0 FROM lag WHERE topic = 'payments' AND partition = 0")
 
-    preview, jumps, start, proof = step("10. Jump over a flood")
+    preview, jumps, start, proof = STEERING["flood"]
     follow(f"systemctl stop {payments.UNIT}")
     feed(3)
     said = payments.shows(preview, jumps)
@@ -209,7 +257,7 @@ def follow_the_outage_and_the_flood(payments, follow, topics):
 
 
 def follow_the_backfill(payments, topics):
-    settings, run, last_line = step("11. Backfill one day")
+    settings, run, last_line = STEERING["backfill"]
     day_before_ms = int(datetime.datetime.fromisoformat("2026-01-29T00:00:00+00:00").timestamp()) * 1000
     topics("create_topics", topics={"invoices": {"partitions": 1}})
     topics("produce", records=[{"topic": "invoices", "partition": 0, "value": "", "timestamp": day_before_ms + minute * 60_000}
@@ -222,10 +270,10 @@ def follow_the_backfill(payments, topics):
 
 def test_the_tutorial_shows_what_its_commands_print(payments, follow, topics):
     follow_the_first_run(payments, follow)
+    follow_the_kill_of_the_service(payments, follow)
     follow_the_new_limits(payments, follow)
     follow_the_outage_and_the_flood(payments, follow, topics)
     follow_the_backfill(payments, topics)
-    follow(*step("Cleaning up"))
 
 
 def test_one_line_puts_a_topic_into_sqlite(follow):

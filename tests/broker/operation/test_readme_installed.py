@@ -11,7 +11,7 @@ from postgres import Postgres
 from results import CACHE
 from test_readme import (  # noqa: F401
     add_kafkas_tools, follow, payments, test_one_line_puts_a_topic_into_sqlite,
-    test_the_debezium_guide_leads_to_an_equal_copy, test_the_first_job_runs_as_a_service_under_its_limits)
+    test_the_debezium_guide_leads_to_an_equal_copy, test_the_first_job_runs_under_its_limits)
 
 CLONES = True       # for resume.py
 BUILD_S_MAX = 3000
