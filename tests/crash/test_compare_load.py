@@ -19,7 +19,7 @@ import time
 
 import pytest
 
-from copies import EQUAL_S_MAX, await_equal, guide_connector, guide_reader, whole_database
+from copies import EQUAL_S_MAX, GUIDE, await_equal, guide_connector, guide_reader, whole_database
 from debezium import Capture, Connect
 from drifting import CHANGES, DELETES, KEYS, ROOTS, Tables
 from full import SOAK, campaign_s
@@ -318,7 +318,7 @@ class PausingScene(Scene):
         self.counts, self.is_via_root, self.is_paused = counts, seed % 2 == 1, False
         source.run("ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO PUBLIC")
         self.tables = Tables(source, copy, draw, folder / f"{name}.txt")
-        table, settings = blocks("oncesink-drift.7", "The heartbeat")[:2]
+        table, settings = blocks(GUIDE, "The heartbeat")[:2]
         source.run(f"{table} CREATE PUBLICATION {name} FOR ALL TABLES WITH (publish_via_partition_root = {self.is_via_root})")
         capture = Capture(connect, name, source, settings={
             **guide_connector(name, source), **dict(re.findall(r"^(\S+) += (.+)$", settings, re.M)),

@@ -7,6 +7,7 @@ import pathlib
 import re
 
 TOP = pathlib.Path(__file__).resolve().parents[2]
+EXAMPLES = TOP / "src/man/examples"
 
 
 def text(page):
@@ -20,6 +21,11 @@ def blocks(page, heading):
     assert section, f"{page} has no heading '{heading}'"
     return [block.replace("\0", "#") for block in
             re.findall(r"^```\w*\n(.*?)^```$", section[1], re.M | re.S)]
+
+
+def example(name):
+    """A file of src/man/examples, without its lines of comment."""
+    return re.sub(r"(?m)^(--|#).*\n", "", (EXAMPLES / name).read_text())
 
 
 def resembles(sample, said):

@@ -1,4 +1,7 @@
 -- Sends invalid orders to the dead-letter topic, and forwards the others.
+--
+-- For a number that may have decimals, write: ifnull(json_type(value, '$.amount'), '') NOT IN
+-- ('integer', 'real'). Without ifnull, a record that lacks the field would pass.
 INSERT INTO set_aside
 SELECT topic, partition, offset, reason
 FROM (SELECT *, CASE

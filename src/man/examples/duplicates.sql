@@ -1,4 +1,7 @@
 -- Sends only the first record of each id within an hour.
+--
+-- To deduplicate by key, write key instead of value ->> 'id'. To keep the ids for ever, remove the
+-- DELETE; each id takes about 100 bytes.
 CREATE TABLE IF NOT EXISTS seen (
     id TEXT PRIMARY KEY, topic TEXT, partition INTEGER, offset INTEGER, until INTEGER) STRICT;
 CREATE INDEX IF NOT EXISTS seen_until ON seen (until);

@@ -1,5 +1,10 @@
 -- Sends the change events of each source table to a topic of its own. Tombstones name no table,
 -- and are dropped. The key loses the field that ByLogicalTableRouter has added at its end.
+--
+-- This recipe is for events in JSON. Set output.create.topics = true. A second job fills the
+-- tables, with these settings:
+-- input.topics = ^split\..*
+-- output.table = {table}
 INSERT INTO output (topic, key, value, headers, timestamp)
 SELECT 'split.' || ifnull(source ->> 'schema', source ->> 'db') || '.' || (source ->> 'table'),
        iif(key ->> '$.payload.__dbz__physicalTableIdentifier' IS NULL,

@@ -1,5 +1,8 @@
 -- Sends each shop's revenue per minute of event time (tumbling windows). A window closes when all
 -- partitions are 30 s past its end. Late records are set aside.
+--
+-- For a quiet topic, set pipeline.idle.ms to 90 s or more. The SQL runs only once without records,
+-- and the last window must be over by then.
 CREATE TABLE IF NOT EXISTS minute (
     start INTEGER, shop TEXT, cents INTEGER NOT NULL, PRIMARY KEY (start, shop)) STRICT;
 CREATE TABLE IF NOT EXISTS closed (id INTEGER PRIMARY KEY, until INTEGER NOT NULL) STRICT;

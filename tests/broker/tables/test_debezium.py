@@ -14,7 +14,7 @@ import postgres_tables
 from copies import GUIDE, Copy, await_equal, differences, guide_connector, guide_reader, guide_settings, texts_as
 from debezium import MARK, Apicurio
 from full import in_full_size
-from manual import blocks, resembles
+from manual import blocks, example, resembles
 from mysql import MariaDB
 from postgres_tables import LONG
 from recover import recover
@@ -48,6 +48,21 @@ TRUNCATE offers;
 INSERT INTO offers VALUES (2, NULL, '14 months 3 days');
 """
 
+# What --check=brokers prints before the first start. The guide shows a part.
+PREVIEW = """\
+brokers  localhost:9092           answer
+input    shop.public.customers    1 partitions, 2 offsets
+input    shop.public.orders       1 partitions, 3 offsets
+database copy at localhost:5432   answers
+group    shop                     has no offsets of these inputs yet
+ledger   … is new: the first start creates it; …
+rules    output.table             are tried on each table's newest records
+rules    public.customers         records: 2
+table    public.customers         will be created: CREATE TABLE IF NOT EXISTS "public"."customers" ("id" integer, "name" text, …, PRIMARY KEY ("id"))
+rules    public.orders            records: 3
+table    public.orders            will be created: CREATE TABLE IF NOT EXISTS "public"."orders" ("id" bigint, …, "total" numeric, …, PRIMARY KEY ("id"))
+"""
+
 
 def test_the_readme_shows_the_job_of_the_guide():
     lines, *_ = blocks(GUIDE, "2. The job")
@@ -66,19 +81,20 @@ def typed(line, job, *more):
 
 def test_the_job_of_the_guide_keeps_a_copy_of_a_database(source, new_capture, database, whole_database_job, name):
     _, compare, verdicts, update, query, updated = blocks(GUIDE, "3. Compare")
-    plan, repair = blocks("oncesink-drift.7", "Repair")[0].splitlines()
-    plan_deletes, delete = blocks("oncesink-drift.7", "After a lost slot")[0].splitlines()
+    plan, repair = blocks(GUIDE, "Repair")[0].splitlines()
+    plan_deletes, delete = blocks(GUIDE, "After a lost slot")[0].splitlines()
     database.run(f"CREATE ROLE {name} LOGIN PASSWORD 'p'; ALTER DATABASE {database.name} OWNER TO {name}")
     whole_database_job.settings["output.database"] = database.address_for(f"{name}:p")
     source.run(SHOP)
     capture = new_capture(source, settings=guide_connector(name, source))
-    whole_database_job.settings.update({**guide_reader(name, source), **guide_settings("Migrations", "oncesink-drift.7")})
+    whole_database_job.settings.update({**guide_reader(name, source), **guide_settings("Migrations")})
     capture.catch_up()
 
     assert whole_database_job.run("--check=brokers") == 0, whole_database_job.log()
     said = whole_database_job.log().replace(f"{database.name} at", "copy at").replace(name, "shop")
     said = said.replace("127.0.0.1", "localhost")
     assert 'CREATE TABLE IF NOT EXISTS "public"."orders"' in said and resembles(blocks(GUIDE, "2. The job")[2], said), said
+    assert resembles(PREVIEW, said), said
     assert database.types() == {}
 
     whole_database_job.start()
@@ -125,8 +141,9 @@ def run_recipe(recipe_sql, recipe_settings, folder, topics, name, database):
 
 
 def test_the_recipes_of_the_guide_fill_a_history_and_an_inbox(source, new_capture, database, topics, tmp_path, name):
-    history_table, *history_job = blocks("oncesink-recipes.7", "A history table")
-    outbox_table, router, inbox_table, *inbox_job = blocks("oncesink-recipes.7", "An inbox for the outbox router")
+    history_table, *history_job = (example(f"debezium/{file}") for file in ("history-table.sql", "history.sql", "history.conf"))
+    outbox_table, router, inbox_table, *inbox_job = (example(f"debezium/{file}") for file in (
+        "outbox-table.sql", "outbox.properties", "inbox-table.sql", "inbox.sql", "inbox.conf"))
     source.run(f"{outbox_table} CREATE TABLE orders (id int PRIMARY KEY, total numeric(12,2), day date);"
                "INSERT INTO orders VALUES (1, 12.50, '2026-03-01')")
     database.run(history_table + inbox_table)

@@ -39,7 +39,7 @@ def test_a_partitioned_table_is_followed_through_its_life(source, new_capture, d
     if topic_for == "root":
         source.run(publication)
     capture = new_capture(source, settings={**guide_connector(name, source), "slot.name": name})
-    job.settings.update({**guide_reader(name, source), **guide_settings("Migrations", "oncesink-drift.7"),
+    job.settings.update({**guide_reader(name, source), **guide_settings("Migrations"),
                          setting: excluded.replace("shop", name)})
 
     def change(sql, code=0):

@@ -1,4 +1,4 @@
-"""The procedures of oncesink-drift(7) work after migrations, behind a real Debezium.
+"""The procedures of oncesink-debezium(7) work after migrations, behind a real Debezium.
 
 The commands come from the guide's text. The copy has the tables of pg_dump. Neither `loader` nor `reader` is a superuser.
 """
@@ -12,7 +12,7 @@ import pytest
 
 import sanitizers
 from copies import GUIDE, differences, guide_connector, guide_reader, guide_settings
-from manual import blocks
+from manual import EXAMPLES, blocks
 from postgres import postgres_program
 from postgres_tables import LONG
 from recover import recover
@@ -42,14 +42,14 @@ class Shop:
         source.run(f"ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO {name}_reader")
         dump, = blocks(GUIDE, "Tables of your own")
         self.shell(dump.replace("sudo -u postgres ", "").replace(" shop ", f" {self.reader} "))
-        job.settings.update(guide_settings("Migrations", "oncesink-drift.7"))
+        job.settings.update(guide_settings("Migrations"))
         job.settings["output.database"] = self.localized(guide_settings("Foreign keys and triggers")["output.database"])
         self.change("")
         job.settings["source.database"] = self.reader       # a job may get it after its first run
         self.run_job()
 
     def localized(self, text):
-        return (text.replace("postgresql://loader@localhost/copy", self.loader)
+        return (text.replace("postgresql://loader@localhost/copy", self.loader).replace("examples/", f"{EXAMPLES}/")
                 .replace("postgresql://reader@localhost/shop", self.reader).replace("'shop'", f"'{self.name}'"))
 
     def shell(self, commands, code=0):
@@ -93,8 +93,8 @@ def shop(name, source, database, whole_database_job, new_capture):
 
 
 def test_the_application_goes_on_in_the_copy_after_a_cut_over(shop):
-    grant, diff, compare, sequences = blocks("oncesink-drift.7", "Cut-over")
-    _, repair = blocks("oncesink-drift.7", "Repair")[0].splitlines()
+    grant, diff, compare, sequences = blocks(GUIDE, "Cut-over")
+    _, repair = blocks(GUIDE, "Repair")[0].splitlines()
 
     # No event has come since the job got source.database.
     shop.in_copy("DELETE FROM orders WHERE id = 1")
@@ -137,7 +137,7 @@ def test_the_application_goes_on_in_the_copy_after_a_cut_over(shop):
 
 
 def test_the_copy_is_equal_again_after_a_lost_slot(shop):
-    commands, tables = blocks("oncesink-drift.7", "After a lost slot")
+    commands, tables = blocks(GUIDE, "After a lost slot")
     plan, delete = commands.splitlines()
     shop.ask_connector("PUT", "stop")
     shop.source.await_rows(f"SELECT active FROM pg_replication_slots WHERE slot_name = '{shop.name}'", [(False,)])
@@ -160,7 +160,7 @@ def test_the_copy_is_equal_again_after_a_lost_slot(shop):
 
 
 def test_the_job_goes_on_after_a_changed_key(shop):
-    fill, rekey, settings, repair = blocks("oncesink-drift.7", "A changed key")
+    fill, rekey, settings, repair = blocks(GUIDE, "A changed key")
     shop.change("""UPDATE orders SET state = 'paid';
                    ALTER TABLE orders ADD tenant int DEFAULT 1, DROP CONSTRAINT orders_pkey, ADD PRIMARY KEY (tenant, id);
                    ALTER TABLE orders ALTER tenant DROP DEFAULT;

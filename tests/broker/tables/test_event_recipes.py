@@ -1,4 +1,4 @@
-"""oncesink-recipes(7), "Recipes for tables of events": the page's SQL, on a table that a running job fills."""
+"""The SQL of src/man/examples/append, on a table that a running job fills."""
 
 import base64
 import collections
@@ -15,13 +15,13 @@ import zoneinfo
 
 import pytest
 
-from manual import TOP, blocks, text
+from manual import TOP, blocks, example, text
 from recover import recover
 from service import program, wait_until
 from shared_sql import lose_ledger
 from sql_case import encoded
 
-PAGE = "oncesink-recipes.7"
+PAGE = "oncesink-sql.7"
 MINUTE, HOUR, DAY = 60_000, 3_600_000, 86_400_000
 NO_TIME = -1
 ZONE = "Asia/Tokyo"     # of the sessions, so a query that depends on it gives other days
@@ -67,9 +67,9 @@ class Bank:
     def await_all(self):
         self.case.await_rows("SELECT next_offset FROM lag WHERE NOT EXISTS (SELECT 1 FROM in_doubt)", [(self.count,)])
 
-    def recipe(self, heading):
-        """This database's block."""
-        return blocks(PAGE, heading)[1 if self.database else 0]
+    def recipe(self, name):
+        """This database's file."""
+        return example(f"append/{'postgres' if self.database else 'sqlite'}-{name}.sql")
 
     def run(self, sql):
         """With psql or sqlite3. Returns the rows, as lists of texts."""
@@ -83,7 +83,7 @@ class Bank:
         return [line.split("|") for line in said.splitlines()]
 
     def write(self, sql):
-        self.run(sql if self.database else blocks(PAGE, "Writing beside the job in SQLite")[0] + sql)
+        self.run(sql if self.database else self.recipe("before-writing") + sql)
 
     def accounts(self, rows):
         return [int(account) for account, in self.run(f"SELECT account FROM {rows} ORDER BY 1;")]
@@ -108,7 +108,7 @@ def test_the_last_hour_and_the_days_are_right_in_any_zone(new_bank):
     midnight = now // DAY * DAY - 2 * DAY
     times = [now, now - 50 * MINUTE, now - 61 * MINUTE, midnight - 1, midnight, midnight + 16 * HOUR]
     bank.fill(*(("Deposited", each) for each in [*times, NO_TIME]))
-    last_hour, days, _ = bank.recipe("The last hour, and a count for each day").split(";")
+    last_hour, days, _ = bank.recipe("by-time").split(";")
     assert bank.accounts(f"({last_hour}) AS recent") == [0, 1]
     local_days = days.replace("'unixepoch'", "'unixepoch', 'localtime'").replace("'UTC'", f"'{ZONE}'")
     for query, zone in (days, "UTC"), (local_days, ZONE):
@@ -119,7 +119,7 @@ def test_the_last_hour_and_the_days_are_right_in_any_zone(new_bank):
 @pytest.mark.parametrize("where", ["ledger", "ledger.topic", "postgres"])
 def test_thirty_days_stay_while_the_job_writes(new_bank, where):
     bank, now, has_ended = new_bank(), now_ms(), threading.Event()
-    service, keep = bank.case.service, bank.recipe("Keeping 30 days")
+    service, keep = bank.case.service, bank.recipe("keep-30-days")
     events = [("Deposited", each) for each in (now - 30 * DAY - 2 * HOUR, now - 30 * DAY + 2 * HOUR, now, NO_TIME)] * 50
 
     def feed():
@@ -151,7 +151,7 @@ def test_thirty_days_stay_while_the_job_writes(new_bank, where):
 def test_in_sqlite_the_pragmas_wait_for_the_lock_and_the_obvious_delete_takes_all(new_bank):
     bank = new_bank()
     bank.fill(("Deposited", now_ms()), ("Deposited", now_ms() - 40 * DAY))
-    keep = bank.recipe("Keeping 30 days")
+    keep = bank.recipe("keep-30-days")
     with contextlib.closing(sqlite3.connect(bank.case.service.ledger, timeout=60)) as other, concurrent.futures.ThreadPoolExecutor() as pool:
         other.execute("BEGIN IMMEDIATE")
         with pytest.raises(AssertionError, match="database is locked"):

@@ -22,7 +22,7 @@ import sanitizers
 from comparing import counts
 from debezium import MARK, Capture
 from kafka import cache_dir
-from manual import TOP, blocks, resembles, text
+from manual import EXAMPLES, TOP, blocks, resembles, text
 from mysql import MariaDB
 from postgres import postgres_program
 from recover import recover
@@ -87,7 +87,8 @@ class Shop:
         def localized(text):
             text = re.sub(r"(?<!io\.)\b(shop|copy|cdc|debezium|reader|loader)\b", rf"{self.name}_\1", text)
             text = text.replace("${file:./", f"${{file:{self.folder}/")
-            return re.sub("localhost:9092|localhost/|localhost|3306", lambda found: addresses[found[0]], text)
+            text = re.sub("localhost:9092|localhost/|localhost|3306", lambda found: addresses[found[0]], text)
+            return text.replace("examples/", f"{EXAMPLES}/")
         addresses = {"localhost:9092": self.connect.topics.bootstrap, "localhost/": f"127.0.0.1:{self.postgres.port}/",
                      "localhost": "127.0.0.1", "3306": str(self.mysql.port)}
         return [localized(block) for block in blocks(GUIDE, heading)]
