@@ -54,7 +54,8 @@ END
 
 @test "the demo ends well, and prints the manual's SQL, the front page's figures and what limited each batch" {
     TMPDIR=$BATS_TEST_TMPDIR "build/${ONCESINK_PRESET:-debug}/oncesink-demo" >"$BATS_TEST_TMPDIR/printed"
-    { blocks sql src/man/oncesink-sql.7.md; blocks text <(sed -n '/^## Try it/,/^## /p' README.md); } >"$BATS_TEST_TMPDIR/shown"
+    { blocks sql <(sed -n '/^## A first pipeline/,/^## /p' src/man/oncesink-sql.7.md)
+      blocks text <(sed -n '/^## Try it/,/^## /p' README.md); } >"$BATS_TEST_TMPDIR/shown"
     [ "$(wc -l <"$BATS_TEST_TMPDIR/shown")" -ge 12 ]
     while IFS= read -r line; do
         grep -qxF -- "$line" "$BATS_TEST_TMPDIR/printed" || { echo "the demo doesn't print: $line"; return 1; }

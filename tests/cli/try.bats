@@ -1,5 +1,5 @@
 #!/usr/bin/env bats
-# A SQL pipeline without Kafka: oncesinkd --try and --check, and the recipes of oncesink-recipes(7).
+# A SQL pipeline without Kafka: oncesinkd --try and --check, and the recipes of oncesink-sql(7).
 
 load examples
 load ledger
@@ -49,12 +49,14 @@ run_it() {
     [ "$recipes" -ge 15 ]
 }
 
-@test "oncesink-recipes(7) has the recipes as they are installed" {
-    manual=$(blocks sql "$root/src/man/oncesink-recipes.7.md")
+@test "oncesink-sql(7) shows or lists the recipes as they are installed" {
+    page=$root/src/man/oncesink-sql.7.md
+    manual=$(blocks sql "$page")
     cmake --install "$root/build/${ONCESINK_PRESET:-debug}" --prefix "$PWD/there" >/dev/null
     diff -r "$root/src/man/examples" there/share/doc/oncesink/examples
     for recipe in there/share/doc/oncesink/examples/*.sql; do
-        [[ $manual == *"$(<"$recipe")"* ]] || { echo "$recipe differs"; return 1; }
+        grep -qF "| \`${recipe##*/}\` |" "$page" || [[ $manual == *"$(<"$recipe")"* ]] ||
+            { echo "$recipe differs"; return 1; }
     done
 }
 

@@ -288,7 +288,7 @@ def test_the_debezium_guide_leads_to_an_equal_copy(machine, kafka, source, new_c
     assert re.search(r"public\.orders +1 +equal", machine.run(block("Debezium to PostgreSQL")).stdout)
 
     # A migration that no event tells of heals by itself.
-    machine.run("install -m 644 shop.conf /etc/oncesink/\n" + blocks("oncesink-drift.7", "Repair as a service")[0])
+    machine.run("install -m 644 shop.conf /etc/oncesink/\n" + blocks(GUIDE, "Repair as a service")[0])
     source.run("ALTER TABLE orders ADD is_gift boolean DEFAULT false; ALTER TABLE orders ALTER is_gift DROP DEFAULT;"
                "INSERT INTO orders (id, is_gift) VALUES (3, true)")
     await_true(machine, "oncesink-repair@shop", lambda: "is_gift" in database.types()["public.orders"] and
