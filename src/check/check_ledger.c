@@ -144,7 +144,7 @@ static bool check_shared_offset(struct check *check, const struct shared_offsets
 
     if (row != NULL && is_other_topic(check, item->topic, row->topic_id)) {
         check_fault(check,
-                    "input '%s' was deleted and created again. To read it from its beginning: %s",
+                    "input '%s' was deleted and recreated. To read it from its beginning: %s",
                     item->topic, advice_command("forget --input %s", item->topic).text);
         return true;
     }
@@ -177,7 +177,7 @@ void check_shared_offsets(struct check *check, const struct shared_offsets *offs
     free(items);
 }
 
-/* Inputs that were deleted and created again since the ledger's last batch. */
+/* Inputs that were deleted and recreated since the ledger's last batch. */
 static bool check_read_inputs(struct check *check, struct ledger *ledger, struct err *err)
 {
     struct ledger_inputs inputs;
@@ -190,10 +190,9 @@ static bool check_read_inputs(struct check *check, struct ledger *ledger, struct
 
         if ((i == 0 || strcmp(topic, inputs.items[i - 1].topic) != 0) &&
             is_other_topic(check, topic, inputs.items[i].topic_id)) {
-            check_fault(
-                check,
-                "input '%s' was deleted and created again. To read it from its beginning: %s",
-                topic, advice_command("forget --input %s", topic).text);
+            check_fault(check,
+                        "input '%s' was deleted and recreated. To read it from its beginning: %s",
+                        topic, advice_command("forget --input %s", topic).text);
         }
     }
     ledger_inputs_deinit(&inputs);

@@ -30,7 +30,7 @@ MUST_CHECK bool ledger_skipped_forget(struct ledger *ledger, const struct ledger
                                       struct err *err);
 
 /* Fills a zero list, which the caller frees, also after an error. It leaves out the offsets to
- * which the job has gone back since, and those of a topic that was created again. */
+ * which the job has gone back since, and those of a topic that was recreated. */
 MUST_CHECK bool ledger_skipped_load(struct ledger *ledger, struct ledger_skipped *skipped,
                                     struct err *err);
 void ledger_skipped_deinit(struct ledger_skipped *skipped);

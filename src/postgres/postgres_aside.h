@@ -88,7 +88,7 @@ MUST_CHECK bool postgres_aside_delete_from(struct postgres *postgres, const char
                                            const struct shared_offsets *partitions,
                                            struct err *err);
 
-/* The topic was created again, so the offsets of its entries mean nothing in it. They stay for a
+/* The topic was recreated, so the offsets of its entries mean nothing in it. They stay for a
  * retry, but no dead letter is sent for them any more. */
 MUST_CHECK bool postgres_aside_leave_topic(struct postgres *postgres, const char *job,
                                            const char *topic, struct err *err);

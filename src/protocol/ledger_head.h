@@ -10,7 +10,7 @@ enum {
     LEDGER_HEAD_FORMAT = 2,
     LEDGER_HEAD_JOB_SIZE = 256,
     LEDGER_HEAD_TEXT_SIZE = 512,
-    /* "NAME/ID": a topic that is created again may count its commits anew. */
+    /* "NAME/ID": a topic that is recreated may count its commits anew. */
     TIMELINE_TOPIC_SIZE = TOPIC_NAME_MAX + 1 + TOPIC_ID_SIZE,
 };
 

@@ -93,7 +93,7 @@ static bool may_have_run(const struct takeover_unmarked *found)
         if (found->end > 0) {
             return found->is_used || found->has_other_topics;
         }
-        /* Nothing can be duplicated, but the input may have been created again. */
+        /* Nothing can be duplicated, but the input may have been recreated. */
         return found->is_new_ledger && (found->has_headers ? has_run : found->is_used);
     }
     if (!has_run) { /* other programs' records are no sign of this job */

@@ -305,7 +305,7 @@ def test_a_partition_without_a_leader_stops_its_topic_only(cluster, topics, two_
         await_true("a batch is under way", job.service.in_doubt)
         cluster.nodes[leader - 1].kill()
         try:
-            job.service.await_log(f"input '{weak}' stands still, and the others go on", 90)
+            job.service.await_log(f"input '{weak}' is paused, and the others go on", 90)
             job.feed(300, first=4000, topics={strong: [0, 1, 2]})
             await_size(job, f"{strong}_out", 3300)
         finally:

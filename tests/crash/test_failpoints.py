@@ -29,7 +29,7 @@ ONLY = {"idempotent": {"deliver-sent", "mark-before", "mark-after", "recover-beg
 
 
 def steps():
-    """But those of SQL pipelines, databases, shared jobs and topics that stand still: test_sql_kills.py,
+    """But those of SQL pipelines, databases, shared jobs and paused topics: test_sql_kills.py,
     test_database_kills.py, test_sharing.py and test_paused_topics.py kill there."""
     names = [name for name in failpoints() if not name.startswith(("stage-", "database-", "takeover-", "sharing-", "held-"))]
     return [f"{mode}:{name}" for mode in ONLY for name in names

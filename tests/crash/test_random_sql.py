@@ -221,7 +221,7 @@ class Orders(Life):
         self.start(self.service, failpoint=failpoint if how == "failpoint" else None,
                    delay_us=draw.choice([None, None, 300]))
         if waits or draw.random() < 0.7:
-            self.await_work("stands still" if waits else " ready")
+            self.await_work("is paused" if waits else " ready")
         for _ in range(draw.randint(1, 8)):
             self.act()
         self.end(self.service, "kill" if how == "kill" else "stop")

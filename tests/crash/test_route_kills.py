@@ -173,7 +173,7 @@ def test_a_paused_topic_holds_up_no_other_topic_and_its_new_tables(new_routed, d
     job.until_end()
     database.run("ALTER TABLE t_x_a ADD CONSTRAINT small CHECK (id < 100)")
     feed(job, ("b", 2), ("a", 100), topic="x")
-    job.service.start().await_log(f"input '{job.name}-x' stands still")
+    job.service.start().await_log(f"input '{job.name}-x' is paused")
     feed(job, ("a", 3), ("c", 4), topic="y")
     wait_until(lambda: rows(job, database) == [("x_a", 1), ("y_a", 3), ("y_c", 4)])
     database.run("ALTER TABLE t_x_a DROP CONSTRAINT small")

@@ -37,7 +37,7 @@
  *   K12, the mode        -DIDEMPOTENT      the outputs have no fence and no mark; recovery reads them back
  * Faults: -DERRORS=n   a transaction fails or has an unclean answer, in the ledger's topic or in the outputs
  *         -DLOST       a machine comes back without its disk      -DOLD   or with any earlier state of its file
- *         -DDELETED    the topic is deleted and created again     -DCUT   it loses its end, back to any earlier transaction
+ *         -DDELETED    the topic is deleted and recreated     -DCUT   it loses its end, back to any earlier transaction
  *         -DSKIPPED    a marker is skipped, and the next one decides about both transactions (T10)
  *         -DHARMS=n    how often these three happen
  *         -DIN_TURN    a start kills the other machine's process, too, so nothing wakes up later */

@@ -1,4 +1,4 @@
-/* recreated.pml: the input topic of a copy is deleted and created again. Kafka deletes the group's offset with it, but the
+/* recreated.pml: the input topic of a copy is deleted and recreated. Kafka deletes the group's offset with it, but the
  * output keeps the old copies, whose headers name only a topic's name and an offset.
  *
  * One input partition. Lives follow each other, on one machine or (-DSHARED) on two. Between lives a ledger may be lost

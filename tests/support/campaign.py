@@ -33,7 +33,7 @@ FOLDER = BUILD.parent / "campaigns"
 SHORT_S = 25                    # a life in CI, without its end
 LONG_S = 120
 STILL_S_MAX = 100 * SLOWNESS
-HELD_S = 8 * SLOWNESS           # without a record, until somebody looks whether a topic stands still
+HELD_S = 8 * SLOWNESS           # without a record, until somebody looks whether a topic is paused
 WORK_S_MAX = 45 * SLOWNESS      # a missing topic is waited for for 30 s
 REFUSALS_MAX = 8                # one after the other, without a record that arrives
 SHOWN_MAX = 12
@@ -203,7 +203,7 @@ class Life:
 
     def await_all(self):
         """Until everything is there that was sent to the topics that are read. False: no process runs any more, or a
-        topic stands still until a person does something."""
+        topic is paused until a person does something."""
         moved = time.monotonic()
         while True:
             moved = time.monotonic() if self.look() else moved
@@ -243,9 +243,9 @@ class Life:
         self.open = [*(each for each in self.open if each is not service), service]
 
     def held(self, service):
-        """What the job has said of topics that stand still, of which records are missing."""
+        """What the job has said of paused topics, of which records are missing."""
         missing = {self.awaited[each] for each in self.missing()}
-        return [line for line, topic in re.findall(r"^(.* input '(\S+)' stands still, and the others go on; .*)$",
+        return [line for line, topic in re.findall(r"^(.* input '(\S+)' is paused, and the others go on; .*)$",
                                                    service.log(), re.MULTILINE) if topic in missing]
 
     def await_work(self, words=" ready"):

@@ -22,7 +22,7 @@ struct retry {
     const char *key; /* of the other event; NULL = a. Its second key is a */
     bool is_earlier, lacks_values, is_refused; /* the other event */
     bool is_plain;                             /* the retried record is no change event */
-    bool is_replaced; /* the topic was created again, and has another record at OFFSET */
+    bool is_replaced; /* the topic was recreated, and has another record at OFFSET */
     bool has_version, merges;
 };
 

@@ -260,7 +260,7 @@ bool topics_inputs_refuse_other(const char *topic, const char *id, const char *o
 {
     return err_set(err, ERR_DECISION, 0,
                    "input '%s' is another topic than the one that was read (id %s, was %s): it was "
-                   "deleted and created again, and the %s's offsets mean nothing in it. To read it "
+                   "deleted and recreated, and the %s's offsets mean nothing in it. To read it "
                    "from its beginning: %s",
                    topic, id, old_id, holder, advice_command("forget --input %s", topic).text);
 }

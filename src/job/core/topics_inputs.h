@@ -32,7 +32,7 @@ MUST_CHECK bool topics_inputs_take_up(struct topics *topics, struct err *err);
 /* ERR_DECISION: an input topic has another id than the one that was read. */
 MUST_CHECK bool topics_inputs_check_ids(const struct topics *topics, struct err *err);
 
-/* The log of an input isn't the one that was read up to `next`: its topic was created again, or the
+/* The log of an input isn't the one that was read up to `next`: its topic was recreated, or the
  * log was cut. The topic's id tells which. ERR_DECISION with the way out; returns false. */
 bool topics_inputs_refuse_cut(struct topics *topics, const char *topic, int32_t partition,
                               int64_t next, int64_t log_end, struct err *err);
@@ -48,7 +48,7 @@ MUST_CHECK bool topics_inputs_recheck_ids(struct topics *topics, struct err *err
 /* The first half again, however young the ids are. */
 void topics_inputs_ask_ids_again(struct topics *topics);
 
-/* Records have come after a pause, in which their topic may have been created again. Asks, unless
+/* Records have come after a pause, in which their topic may have been recreated. Asks, unless
  * the pause was too short, or the ids were asked for with the end offsets, at `since_ms`. */
 void topics_inputs_ask_ids_after_idle(struct topics *topics, int64_t since_ms);
 

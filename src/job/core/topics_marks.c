@@ -96,7 +96,7 @@ static bool output_check(const struct topics *topics, const struct topic_info *i
            mark_judge_output(&topics->marked[at], count, info->topic, info->topic_id) !=
                MARK_TOPIC_OTHER ||
            err_set(err, ERR_DECISION, 0,
-                   "output '%s' has lost records: it was deleted and created again. Stop "
+                   "output '%s' has lost records: it was deleted and recreated. Stop "
                    "all processes of the job. To send the records again, see "
                    "oncesink-sharing(7), 'Sending records again'. To go on without them: %s",
                    info->topic, advice_command("accept-loss").text);

@@ -1,5 +1,5 @@
 /* The topics that the job's marks name (protocol/mark_text.h). They tell a process without the
- * ledger that an input or an output was deleted and created again.
+ * ledger that an input or an output was deleted and recreated.
  *
  * A job that runs alone knows its outputs from its ledger. A member's ledger may be new, so a
  * member learns them from the marks that it takes over, and passes them on. Main thread. */

@@ -41,7 +41,7 @@ MUST_CHECK bool topics_outputs_take_end(const struct topics *topics, struct outp
 /* The same error for each output whose acknowledgements have shown a loss. */
 MUST_CHECK bool topics_outputs_check_losses(const struct topics *topics, struct err *err);
 
-/* The same error if an output topic was deleted and created again. Call it before a plan, and after
+/* The same error if an output topic was deleted and recreated. Call it before a plan, and after
  * a settlement, which may be the last of a run. */
 MUST_CHECK bool topics_outputs_check_ids(struct topics *topics, struct err *err);
 

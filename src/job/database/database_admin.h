@@ -88,7 +88,7 @@ MUST_CHECK bool database_admin_skip(struct database_admin *admin,
                                     struct err *err);
 
 /* The partitions go on at these offsets, in one transaction. Entries of records that the job will
- * read again are deleted. `forgotten`: a topic that was created again, whose old offsets are
+ * read again are deleted. `forgotten`: a topic that was recreated, whose old offsets are
  * deleted and whose entries stay; NULL = none. ERR_DECISION: the job runs alone. */
 MUST_CHECK bool database_admin_move(struct database_admin *admin,
                                     const struct shared_offsets *offsets, const char *forgotten,

@@ -179,7 +179,7 @@ static bool writer_put(struct ledger_topic *it, const char *key, void *value, si
     return err_set(err, ERR_PRODUCER, (int)code, "sending a page: %s", rd_kafka_err2str(code));
 }
 
-/* The offsets are looked at first. So a topic that was created again gets no head. */
+/* The offsets are looked at first. So a topic that was recreated gets no head. */
 static bool writer_commit(struct ledger_topic *it, const struct patience *patience, struct err *err)
 {
     struct page_writer *writer = &it->writer;

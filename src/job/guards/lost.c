@@ -60,7 +60,7 @@ static bool lost_tell(const struct topics *topics, const struct ledger_loss *los
 {
     const struct config *config = topics->runtime->config;
     bool can_replay = !config_kind(config)->keeps_state && config->provenance == PROVENANCE_HEADERS;
-    const char *cause = "truncated by an unclean leader election, or deleted and created again";
+    const char *cause = "truncated by an unclean leader election, or deleted and recreated";
     char now[64] = "was emptied";
 
     if (loss->is_aborted) {
@@ -275,7 +275,7 @@ static bool refuse_if_empty(const struct lost_outputs *outputs, const struct led
             output.next = 1; /* at least: nothing tells how many records it had */
             ok = lost_refuse(outputs->topics, &output, 0, err);
         } else if (is_first) {
-            log_warning("output '%s' was created again, and may have lost records of batch %" PRId64
+            log_warning("output '%s' was recreated, and may have lost records of batch %" PRId64
                         ". When the job has gone on, check it: %s",
                         output.topic, active->plan.number, advice_command("audit").text);
         }

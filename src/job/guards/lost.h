@@ -1,7 +1,7 @@
 /* Records that an input or an output has lost. Main thread.
  *
  * Those of an output (R8, an output that lost records): Kafka had acknowledged them, and then the
- * log was cut by an unclean leader election, or the topic was deleted and created again. Such a
+ * log was cut by an unclean leader election, or the topic was deleted and recreated. Such a
  * loss is stored in the ledger before the job stops. No later start goes on before a person has
  * decided: oncesink-recover accept-loss, or replay. */
 #ifndef LOST_H
@@ -28,14 +28,14 @@ bool lost_refuse(const struct topics *topics, const struct output *output, int64
 bool lost_refuse_aborted(const struct topics *topics, const struct ledger_output *output,
                          struct err *err);
 
-/* The same if an output of the definition was created again, without a partition in which the
+/* The same if an output of the definition was recreated, without a partition in which the
  * ledger's `rows` have records. It passes if they have records in the new topic, too. */
 MUST_CHECK bool lost_check_partitions(const struct topics *topics,
                                       const struct definition *definition,
                                       const struct ledger_outputs *rows, struct err *err);
 
 /* For a transactional batch in doubt, and outputs of which the ledger knows no record. If such a
- * topic was created again and is empty, it has lost what the batch has committed to it: the same
+ * topic was recreated and is empty, it has lost what the batch has committed to it: the same
  * error. If it has records, the marks prove no commit to it, or a person has decided about other
  * partitions of it, this only warns. The batch must have taken its marks. */
 MUST_CHECK bool lost_check_in_doubt(const struct topics *topics, bool has_committed,

@@ -86,7 +86,7 @@ static void topic_pause_begin(struct topics *topics, const char *input, const ch
         held = &topics->paused[topics->paused_count++];
         *held = (struct topic_pause){.topic = mem_text(input), .pause_ms = PAUSE_MS_FIRST / 2};
         /* A refusal: without another input the job would have stopped. */
-        if (!runtime_event(topics->runtime, EVENT_REFUSAL, 0, &err, "input '%s' stands still: %s",
+        if (!runtime_event(topics->runtime, EVENT_REFUSAL, 0, &err, "input '%s' is paused: %s",
                            input, why->text)) {
             log_warning("%s", err.text);
         }
@@ -100,8 +100,7 @@ static void topic_pause_begin(struct topics *topics, const char *input, const ch
     free(held->why);
     held->why = mem_text(why->text);
     held->cause = why->cause;
-    log_error("input '%s' stands still, and the others go on; it is tried again in %" PRId64
-              " s: %s",
+    log_error("input '%s' is paused, and the others go on; it is tried again in %" PRId64 " s: %s",
               input, held->pause_ms / 1000, why->text);
 }
 

@@ -191,7 +191,7 @@ bool last_copies_refuse(const struct copied_input *input, struct err *err)
         err, ERR_DECISION, 0,
         "input '%s' is another topic than the one that was read: partition %" PRId32
         " doesn't have the record that was copied from offset %" PRId64
-        ". It was deleted and created again, and the offsets in the outputs' headers mean nothing "
+        ". It was deleted and recreated, and the offsets in the outputs' headers mean nothing "
         "in it. To read it from its beginning, stop all processes of the job, then: %s",
         input->topic, input->partition, input->next - 1,
         advice_command("forget --input %s", input->topic).text);

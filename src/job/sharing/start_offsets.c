@@ -215,7 +215,7 @@ static bool unmarked_refuse(const struct unmarked *unmarked, const struct ledger
             "group '%s' has no offset for '%s'[%" PRId32
             "], and the outputs can't tell whether the job has read it. Kafka forgets the offsets "
             "of a group that has had no member for offsets.retention.minutes. Stop all processes "
-            "of the job. If the topic was deleted and created again: %s. Otherwise, if the job has "
+            "of the job. If the topic was deleted and recreated: %s. Otherwise, if the job has "
             "run before, set the offsets to where it was "
             "(kafka-consumer-groups --reset-offsets): else records come twice. Then, or if this is "
             "its first start: %s",
@@ -252,15 +252,15 @@ static bool unmarked_check_copy(const struct unmarked *unmarked, size_t index, s
                                                           : last_copies_refuse(copy, err);
     }
     return copy->proof != COPIES_UNPROVED || is_in_ledger ||
-           err_set(
-               err, ERR_DECISION, 0,
-               "group '%s' has no offset for '%s'[%" PRId32
-               "], and the last record that was copied isn't at offset %" PRId64
-               " any more. Stop all processes of the job. If the topic was deleted and created "
-               "again, read it from its beginning (%s). If it is the same, and was compacted: %s",
-               config->group_id, input->topic, input->partition, copy->next - 1,
-               advice_command("forget --input %s", input->topic).text,
-               advice_command("reconcile --to-last-copied --yes").text);
+           err_set(err, ERR_DECISION, 0,
+                   "group '%s' has no offset for '%s'[%" PRId32
+                   "], and the last record that was copied isn't at offset %" PRId64
+                   " any more. Stop all processes of the job. If the topic was deleted and "
+                   "recreated, read it from its beginning (%s). If it is the same, and was "
+                   "compacted: %s",
+                   config->group_id, input->topic, input->partition, copy->next - 1,
+                   advice_command("forget --input %s", input->topic).text,
+                   advice_command("reconcile --to-last-copied --yes").text);
 }
 
 static bool unmarked_report(const struct unmarked *unmarked, const char *what, size_t count,

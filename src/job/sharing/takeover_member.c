@@ -159,7 +159,7 @@ static enum mark_topic takeover_judge_input(const struct takeover_run *run, size
 }
 
 /* Kafka deletes a topic's offsets with the topic. They aren't forgotten then, and there is nothing
- * to take over. If the topic was created again, the next look at the topics refuses it. */
+ * to take over. If the topic was recreated, the next look at the topics refuses it. */
 static bool takeover_drop_deleted(struct takeover_run *run, struct err *err)
 {
     struct topics *topics = run->recovery->topics;
@@ -192,7 +192,7 @@ static bool takeover_drop_deleted(struct takeover_run *run, struct err *err)
 }
 
 /* I4, this topic's offset; R8, an output that lost records. The group takes an offset by its
- * topic's name, also after that topic was created again. A database has offsets of its own. */
+ * topic's name, also after that topic was recreated. A database has offsets of its own. */
 static bool takeover_check_topics(struct takeover_run *run, struct err *err)
 {
     struct topics *topics = run->recovery->topics;

@@ -94,7 +94,7 @@ static bool judge_lost(const struct job *job, size_t first, struct err *err)
                          outbox->lost, topic, (int)range->partition, record->offset);
 }
 
-/* The input topic was created again since: another record may be at the same offset. */
+/* The input topic was recreated since: another record may be at the same offset. */
 static bool is_of_other_topic(const struct job *job, const struct range *range)
 {
     const struct definition_input *input = &job->active.plan.definition.inputs[range->input];

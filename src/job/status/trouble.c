@@ -139,7 +139,7 @@ void trouble_find(const struct job *job, struct trouble *trouble)
         const char *why = topic_pause_why(&job->topics, topic);
 
         if (why != NULL) {
-            trouble_add(trouble, "input '%s' stands still: %s", topic, why);
+            trouble_add(trouble, "input '%s' is paused: %s", topic, why);
         } else {
             trouble_add(trouble, "input '%s' %s", topic,
                         topics_is_there(&job->topics, topic) ? "has no output yet" : "isn't there");

@@ -97,7 +97,7 @@ static bool position_is_before(struct log_position a, struct log_position b)
            (a.part != b.part ? a.part < b.part : a.at.order < b.at.order);
 }
 
-/* Offsets go back after a rewind, and in a topic that was created again. */
+/* Offsets go back after a rewind, and in a topic that was recreated. */
 bool repeats_has(const struct repeats *repeats, const struct change *change,
                  struct log_position position)
 {

@@ -1,4 +1,4 @@
-/* A topic that was deleted and created again has the old one's offsets. So a table that finds or
+/* A topic that was deleted and recreated has the old one's offsets. So a table that finds or
  * orders its rows by kafka_offset mixes the two up. This tells whether it does, and the way out.
  * Pure. */
 #ifndef OLD_OFFSETS_H

@@ -104,7 +104,7 @@ void later_events_note(struct later_events *later, const struct change *change,
 {
     const struct input_record *record = change->record;
     const int64_t own = records_find(later->retried, record->range, record->offset);
-    /* A topic that was created again has another record at the offset. */
+    /* A topic that was recreated has another record at the offset. */
     const bool is_own = own >= 0 && later->retried->items[own].timestamp_ms == record->timestamp_ms;
     const bool fits = row->fault[0] == '\0';
     struct row_history *history;

@@ -569,7 +569,7 @@ def test_a_transaction_has_no_records_of_a_topic_that_was_hidden(new_job, peer, 
         assert job.service.wait(120 * SLOWNESS) == 77, job.service.log_tail()
         assert job.tally()["records"] == 0
     else:
-        job.service.await_log(f"input '{job.name}-in' stands still", 30)
+        job.service.await_log(f"input '{job.name}-in' is paused", 30)
         job.await_relayed(COUNT)
         job.service.stop()
     proxy.clear()

@@ -122,7 +122,7 @@ def test_a_paused_topic_keeps_what_a_late_request_has_brought(stories):
     rule = stories.proxy.add(answer(refuse), api=Api.PRODUCE, times=None,
                              when=lambda request: produced(request)["topic"] == kept.place[0])
     job.service.start()
-    job.service.await_log("stands still, and the others go on")
+    job.service.await_log("is paused, and the others go on")
     job.service.stop()
     stories.proxy.remove(rule)
     job.run_to_end()

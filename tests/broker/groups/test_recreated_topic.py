@@ -1,4 +1,4 @@
-"""A topic is created again, and no ledger knows the old one, or the job has just asked for its id (I4, this topic's offset)."""
+"""A topic is recreated, and no ledger knows the old one, or the job has just asked for its id (I4, this topic's offset)."""
 
 import itertools
 import signal
@@ -75,7 +75,7 @@ def test_old_copies_do_not_hide_those_of_the_new_topic(new_case):
     copy.feed("new", 2, key="0")
     lose_ledger(copy.service)
     assert recover("forget", copy.service.file, "--input", "unknown", "--yes").code == 64
-    assert "created again" in recover("forget", copy.service.file, "--input", copy.input, "--yes").text
+    assert "recreated" in recover("forget", copy.service.file, "--input", copy.input, "--yes").text
     copy.finish()
     copy.lose_all()
     copy.feed("later", 6)
@@ -137,7 +137,7 @@ def test_a_restored_ledger_refuses_it_as_the_lost_one_would(new_case, command, m
     answer = recover(command, copy.service.file, "--yes")
     assert answer.code == 0, answer
     copy.refuse_and_forget()
-    assert "created again" in answer.complaint, answer
+    assert "recreated" in answer.complaint, answer
     copy.finish()
 
 

@@ -298,7 +298,7 @@ def test_the_way_back_needs_a_stopped_job_and_the_same_topic(taker, topics, kind
     topics("delete_topics", topics=[job.topic])
     topics("create_topics", topics={job.topic: {"partitions": 3}})
     refused = recover("offsets", job.service.file, "--connect")
-    assert (refused.code, refused.text) == (77, "") and "created again" in refused.complaint
+    assert (refused.code, refused.text) == (77, "") and "recreated" in refused.complaint
 
 
 def await_lock_wait(database):

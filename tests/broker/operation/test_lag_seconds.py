@@ -60,7 +60,7 @@ def test_the_age_grows_while_a_topic_is_paused_and_while_the_job_is_stopped(new_
     service.start()
     await_true("nothing waits", lambda: metric(service, "oncesink_input_next_offset", topic=other) == 11)
     produce(paused, 0, old_ms, noise(15_000))
-    service.await_log("stands still, and the others go on")
+    service.await_log("is paused, and the others go on")
     produce(paused, 1, -1)
     produce(paused, 2, old_ms + 2000 * HOUR_S)
     await_true("all three wait", lambda: lag(0) >= HOUR_S and lag(1) > 6 and lag(2) > 6)

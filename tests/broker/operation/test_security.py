@@ -506,7 +506,7 @@ def test_a_topic_that_is_forbidden_stops_alone(at, new_job, which):
     at("acls", user=job.name, acls=rights(job))
     at("acls", user=job.name, acls=taken, remove=True)
     job.service.start()
-    job.service.await_log(f"input '{job.name}-in' stands still.*{words}")
+    job.service.await_log(f"input '{job.name}-in' is paused.*{words}")
     job.await_relayed(COUNT // 2)
     at("acls", user=job.name, acls=taken)
     time.sleep(1)       # until the broker knows
@@ -515,7 +515,7 @@ def test_a_topic_that_is_forbidden_stops_alone(at, new_job, which):
 
     at("acls", user=job.name, acls=taken, remove=True)
     job.feed(COUNT, first=COUNT)
-    job.service.await_log(f"(?s)is read again.*input '{job.name}-in' stands still", 20)
+    job.service.await_log(f"(?s)is read again.*input '{job.name}-in' is paused", 20)
     job.feed(COUNT, first=2 * COUNT, topics={f"{job.name}-more": [0]})
     job.await_relayed(COUNT + COUNT // 2 + COUNT)
     at("acls", user=job.name, acls=taken)
@@ -529,7 +529,7 @@ def test_an_output_that_may_not_be_made_stops_its_input_only(at, new_job):
                   settings={"output.create.topics": "true"})
     at("acls", user=job.name, acls=[*rights(job), ["topic", f"{job.name}-in_out", "write"]])
     job.service.start()
-    job.service.await_log(f"input '{job.name}-in' stands still.*ACL Create", 30)
+    job.service.await_log(f"input '{job.name}-in' is paused.*ACL Create", 30)
     job.await_relayed(COUNT // 2)
     job.service.stop()
 
@@ -551,7 +551,7 @@ def test_an_input_that_comes_while_sql_runs_isnt_mixed_up_with_another(at, new_j
     a, z = job.inputs
     at("acls", user=job.name, acls=[right for right in rights(job) if right[1] != a])
     job.service.start(failpoint="plan-after-commit:pause")      # time for the signal
-    job.service.await_log(f"input '{a}' stands still", 30)
+    job.service.await_log(f"input '{a}' is paused", 30)
     job.service.await_log("batch 1 settled", 60)
     at("acls", user=job.name, acls=rights(job))
     time.sleep(1)       # until the broker knows
@@ -587,7 +587,7 @@ def test_a_topic_that_is_forbidden_between_two_transactions_of_a_batch(at, new_j
     if meanwhile == "is frozen":
         time.sleep(8)       # its transaction expires: the new producer's reading of the marks is the first to be refused
         job.service.signal(signal.SIGCONT)
-    job.service.await_log(f"input '{job.name}-in' stands still", 30)
+    job.service.await_log(f"input '{job.name}-in' is paused", 30)
     job.service.await_log("batch 1 settled", 30)
     at("acls", user=job.name, acls=taken)
     time.sleep(1)

@@ -1,4 +1,4 @@
-"""One of two input topics is deleted and created again: the job stops, prints a command, and whoever follows
+"""One of two input topics is deleted and recreated: the job stops, prints a command, and whoever follows
 it gets the new topic from its first record on, and the other topic as if nothing had happened."""
 
 import contextlib
@@ -43,7 +43,7 @@ def assert_a_is_whole(job, topics):
 def test_the_new_topic_is_read_from_its_beginning(job, topics):
     create_again(job, topics, 70)
     topics("feed", topics={f"{job.name}-a": [0, 1]}, count=50, seed=3, first=400)
-    refuse_to_run(job, "deleted and created again")
+    refuse_to_run(job, "deleted and recreated")
     done = follow(job.service, "forget")
     again = recover("forget", job.service.file, "--input", f"{job.name}-b", "--yes", "--json")
     assert again.code == 0 and again.json()["nothing"], again
@@ -57,7 +57,7 @@ def test_a_ledger_that_has_a_partition_of_the_new_topic(job, topics):
     """Releases up to 0.2 could note a partition that the new topic got before the job stopped."""
     create_again(job, topics, 70)
     topics("add_partitions", topic=f"{job.name}-b", count=3)
-    refuse_to_run(job, "deleted and created again")
+    refuse_to_run(job, "deleted and recreated")
     new_id = re.search(r"\(id ([^,]+), was", job.service.log())[1]
     job.service.close_ledger()
     with contextlib.closing(sqlite3.connect(job.service.ledger)) as ledger, ledger:
@@ -75,7 +75,7 @@ def test_a_batch_in_doubt_is_finished_without_the_old_topic(job, topics):
     job.feed(3000, first=400)
     kill_in_mid_batch(job, 1200)
     create_again(job, topics, 70)
-    refuse_to_run(job, "deleted and created again")
+    refuse_to_run(job, "deleted and recreated")
     before = copies_of_b(job, topics)
     follow(job.service, "forget")
     run_to_end(job)
@@ -88,7 +88,7 @@ def test_a_batch_in_doubt_of_that_topic_alone_is_settled(job, topics):
     topics("feed", topics={f"{job.name}-b": [0, 1]}, count=3000, seed=3, first=400)
     kill_in_mid_batch(job, 1200)
     create_again(job, topics, 70)
-    refuse_to_run(job, "deleted and created again")
+    refuse_to_run(job, "deleted and recreated")
     before = copies_of_b(job, topics)
     follow(job.service, "forget")
     assert not job.service.in_doubt()

@@ -58,7 +58,7 @@ def test_the_job_goes_on_without_what_was_lost(new_job, topics, mode):
     refuse_to_run(job, "has lost records", "oncesink-recover replay")
     refuse_to_run(job, "has lost records")      # no later start goes on by itself
     done = follow(job.service, "accept-loss")
-    assert f"{job.name}-out[1] was created again" in done.text, done
+    assert f"{job.name}-out[1] was recreated" in done.text, done
     run_to_end(job)
     assert_found(job, missing=300)
 
@@ -235,7 +235,7 @@ def test_audit_from_a_replayed_batch_reads_all_of_it(new_job, topics):
 
 
 def test_replay_tells_the_way_out_of_a_rewind_that_a_backup_lacks(new_job, topics):
-    """To the older ledger, it looks like an input that was created again."""
+    """To the older ledger, it looks like an input that was recreated."""
     job = make(new_job, "idempotent")
     for value in ("aaaa", "bbbb"):
         feed_partition(job, topics, 1, value)
@@ -391,7 +391,7 @@ def test_replay_takes_no_records_of_a_new_input_topic_for_the_lost_ones(new_job,
     for topic in (*job.inputs, *job.outputs):
         create_again(topics, topic)
     job.feed(count, first=100)
-    assert "the input was created again" in refused("replay", job.service.file, "--yes")
+    assert "the input was recreated" in refused("replay", job.service.file, "--yes")
     assert recover("forget", job.service.file, "--input", *job.inputs, "--yes").code == 0
     assert "What was copied before that isn't sent again" in recover("replay", job.service.file, "--yes").text
     finish(job, count)
@@ -544,7 +544,7 @@ def test_records_in_one_new_topic_dont_hide_the_loss_of_another(new_job, topics)
     for output in job.outputs:
         create_again(topics, output, partitions=1)
     topics("produce", records=sent)
-    refuse_to_run(job, f"'{second}'[0] has lost records", f"'{first}' was created again, and may have lost")
+    refuse_to_run(job, f"'{second}'[0] has lost records", f"'{first}' was recreated, and may have lost")
 
 
 @pytest.mark.parametrize("its_range_has", ["a marker", "a bad record"])
@@ -563,7 +563,7 @@ def test_an_output_to_which_the_batch_has_committed_nothing_stops_no_job(new_job
     assert job.service.run(failpoint="settle-before-commit:kill") == -9
     create_again(topics, f"{second}-copy", partitions=1)
     run_to_end(job)
-    assert f"'{second}-copy' was created again" in job.service.log()
+    assert f"'{second}-copy' was recreated" in job.service.log()
     assert job.tally()["records"] == 50
 
 
@@ -574,7 +574,7 @@ def test_an_output_that_was_created_again_before_the_first_commit_has_lost_nothi
     create_again(topics, *job.outputs)
     assert job.service.run(failpoint="settle-before-commit:kill") == -9
     run_to_end(job)
-    assert "created again" not in job.service.log()
+    assert "recreated" not in job.service.log()
     finish(job, 100)
 
 
@@ -587,7 +587,7 @@ def test_a_new_topic_with_records_may_have_the_first_batch_so_the_job_only_warns
     create_again(topics, output)
     topics("produce", records=sent)
     run_to_end(job)
-    assert job.service.log().count(f"'{output}' was created again, and may have lost records of batch 1") == 1
+    assert job.service.log().count(f"'{output}' was recreated, and may have lost records of batch 1") == 1
     finish(job, 100)
 
 
@@ -801,7 +801,7 @@ def test_copies_from_a_former_input_topic_hide_no_loss_from_a_new_ledger(peer, t
             first.start()
             done = recover("replay", members[1].file, "--yes")
             assert f"{100 - left} records were sent again" in done.text, done
-            assert "it was created again, or truncated" in done.text, done
+            assert "it was recreated, or truncated" in done.text, done
         finally:
             members.close()
 

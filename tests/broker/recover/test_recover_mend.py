@@ -185,13 +185,13 @@ def test_the_mark_of_another_ledger_is_no_evidence(new_job):
 
 
 def test_mend_finds_out_which_command_is_meant(new_job, topics):
-    """An output that was created again, an old copy, a lost ledger, a refused record: one after the other."""
+    """An output that was recreated, an old copy, a lost ledger, a refused record: one after the other."""
     job = begin(new_job)
     output, = job.outputs
     topics("delete_topics", topics=[output])
     topics("create_topics", topics={output: {"partitions": 3}})
     left = recover("mend", job.service.file, "--yes")
-    assert left.code == 77 and left.text.count("was created again") == 3, left
+    assert left.code == 77 and left.text.count("was recreated") == 3, left
     printed = re.search("send again.*: oncesink-recover (.*)", left.text)[1]
     assert recover(*shlex.split(printed), "--yes").code == 0
     assert recover("mend", job.service.file).code == 0

@@ -258,7 +258,7 @@ def test_lost_output_records_are_accepted_and_not_made_again(new_orders, topics,
     assert "replay" not in job.service.log()
     assert "accept-loss" in refused("replay", job.service.file)
     done = follow(job.service, "accept-loss")
-    assert f"{job.output}[0] was created again" in done.text, done
+    assert f"{job.output}[0] was recreated" in done.text, done
     run_to_end(job)
     result = job.check(2 * COUNT)
     assert result["output"] == COUNT - sum(map(is_bad, range(COUNT))), result
@@ -282,7 +282,7 @@ def test_an_input_that_was_created_again_is_read_from_its_beginning(new_orders, 
     assert "start the service" in complaint, complaint
     refuse_to_run(job, "need input records that are gone")
     follow(job.service, "accept-loss")
-    refuse_to_run(job, "deleted and created again", "oncesink-recover forget")
+    refuse_to_run(job, "deleted and recreated", "oncesink-recover forget")
     assert not job.service.in_doubt()
     done = follow(job.service, "forget")
     assert "The tables keep" in done.text, done
@@ -310,6 +310,6 @@ def test_an_input_that_the_settings_no_longer_name_isnt_looked_at(new_orders, to
     job.assert_complete(2 * COUNT)
     assert "input.topics doesn't have" in refused("forget", job.service.file, "--input", more)
     job.service.settings["input.topics"] = f"{job.input},{more}"
-    refuse_to_run(job, "deleted and created again")
+    refuse_to_run(job, "deleted and recreated")
     follow(job.service, "forget")
     run_to_end(job)

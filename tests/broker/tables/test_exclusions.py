@@ -133,7 +133,7 @@ def test_an_excluded_value_is_nowhere_while_its_topic_is_paused_and_after_a_skip
     for record in ("1", event(1, -1)), UNREADABLE[0]:
         job.feed(record)
         job.service.start()
-        job.service.await_log("stands still, and the others go on")
+        job.service.await_log("is paused, and the others go on")
         assert job.leaks() == set()
         job.service.stop()
         assert MARKER not in follow(job.service, "skip").text

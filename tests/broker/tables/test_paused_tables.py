@@ -36,7 +36,7 @@ def values(database, table):
 
 
 def await_pause(case, table):
-    return case.service.await_log(f"input '{case.name}-{table}' stands still, and the others go on.*").group()
+    return case.service.await_log(f"input '{case.name}-{table}' is paused, and the others go on.*").group()
 
 
 def die(case, moment, *arguments):
@@ -62,7 +62,7 @@ def test_fifty_tables_go_on_through_kills_and_the_paused_one_catches_up(new_copy
     expected = [(a, 50) for a in [*range(len(moments)), 99]]
     database.await_rows(counts, expected)
     assert values(database, "t0") == []
-    assert f"input '{case.name}-t0' stands still" in recover("status", case.service.ledger).text
+    assert f"input '{case.name}-t0' is paused" in recover("status", case.service.ledger).text
 
     database.run("ALTER TABLE t0 DROP CONSTRAINT small")
     case.service.signal(signal.SIGHUP)
@@ -83,7 +83,7 @@ def test_a_paused_topic_is_tried_ever_less_often_and_resumes_by_itself(new_copy,
     case.service.await_log(f"input '{case.name}-bad' is read again")
     case.service.stop()
     assert values(database, "bad") == values(database, "good") == [100]
-    assert case.service.log().count(TAKEN_BACK) == case.service.log().count("stands still, and")
+    assert case.service.log().count(TAKEN_BACK) == case.service.log().count("is paused, and")
     assert case.rows("SELECT count(*) FROM events WHERE kind = 'refusal'") == [(1,)]
 
 
@@ -125,7 +125,7 @@ def test_topics_of_one_table_stop_together(new_case, database):
     case = new_case({"one": 1, "two": 1}, **{"output.table": "t", "output.database": database.address})
     feed(case, ["one"], [None])
     feed(case, ["two"], [1])
-    assert case.service.run() == 77 and "stands still" not in case.service.log()
+    assert case.service.run() == 77 and "is paused" not in case.service.log()
     assert values(database, "t") == []
 
 

@@ -260,7 +260,7 @@ def test_an_input_that_was_made_anew_stops_the_job(new_job, database, topics):
     topics("create_topics", topics={f"{job.name}-in": {"partitions": 2}})
     feed(job, 3, 4, 5, 6)
     run_anew(job, 77)
-    assert "created again" in check(job).stdout
+    assert "recreated" in check(job).stdout
     lose_ledger(job.service)
     do_as_logged(job, r"forget \S+ --input \S+")
     run_anew(job)

@@ -189,7 +189,7 @@ def test_a_topic_that_is_gone_holds_up_no_other(new_job, topics):
 
     # Another topic of that name is another matter.
     topics("create_topics", topics={gone: {"partitions": 2}})
-    job.service.await_log(f"input '{gone}' stands still.*oncesink-recover forget {job.service.file} --input {gone}", 30)
+    job.service.await_log(f"input '{gone}' is paused.*oncesink-recover forget {job.service.file} --input {gone}", 30)
     job.service.stop()
 
 

@@ -121,7 +121,7 @@ def test_the_others_go_on(job):
     fed.await_all([*made, *grown])
     for topic in (*deleted, *hidden, *unreadable, *unwritable):
         # "any more" if the pattern's search is the first to miss it
-        assert re.search(f"input '{topic}' (stands still|isn't there( any more)?:)", job.service.log()), topic
+        assert re.search(f"input '{topic}' (is paused|isn't there( any more)?:)", job.service.log()), topic
 
     forbid(here, job, hidden, "describe", remove=True)
     forbid(here, job, unreadable, "read", remove=True)

@@ -127,7 +127,7 @@ def run_without(case, paused):
     case.until_end(77 if paused else 0)
     names = warned_of(case)
     if paused:
-        assert "stands still: it is named like an output" in case.service.log()
+        assert "is paused: it is named like an output" in case.service.log()
         case.service.settings["input.topics.exclude"] = ",".join(f"{case.name}-{name}" for name in paused)
         case.until_end()
     return names

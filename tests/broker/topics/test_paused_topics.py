@@ -1,4 +1,4 @@
-"""One topic that can't go on stands still, and the others go on without it."""
+"""One topic that can't go on is paused, and the others go on without it."""
 
 import signal
 import time
@@ -60,15 +60,15 @@ def test_a_refused_record_stops_its_topic_only(two_topics, topics, mode):
     job = two_topics(mode)
     refuse_one(job, topics)
     job.service.start()
-    job.service.await_log(f"input '{job.name}-a' stands still, and the others go on")
+    job.service.await_log(f"input '{job.name}-a' is paused, and the others go on")
     await_size(job, "b", 2 * COUNT)
     feed(job, "b", 2 * COUNT)
     await_size(job, "b", 3 * COUNT)
     assert COUNT / 2 <= await_size(job, "a", 0) < 2 * COUNT
-    assert "stands still: record" in recover("status", job.service.ledger).text
+    assert "is paused: record" in recover("status", job.service.ledger).text
     assert recover("verify", job.service.ledger).code == 0
     refusals = job.service.rows("SELECT text FROM events WHERE kind = 'refusal'")
-    assert len(refusals) == 1 and refusals[0][0].startswith(f"input '{job.name}-a' stands still"), refusals
+    assert len(refusals) == 1 and refusals[0][0].startswith(f"input '{job.name}-a' is paused"), refusals
 
     mend(job, topics)
     job.service.signal(signal.SIGHUP)
@@ -113,7 +113,7 @@ def test_when_no_topic_can_go_on_the_job_ends(two_topics, topics):
     topics("produce", records=[{"topic": f"{job.name}-a", "partition": 0, "value": LARGE}])
     topics("delete_topics", topics=[f"{job.name}-b"])
     assert job.service.run(timeout_s=120) == 77
-    assert job.service.log().count("stands still") == 1
+    assert job.service.log().count("is paused") == 1
 
 
 def test_a_topic_that_is_made_anew_or_deleted_stops_alone(two_topics, topics):
@@ -126,7 +126,7 @@ def test_a_topic_that_is_made_anew_or_deleted_stops_alone(two_topics, topics):
     topics("delete_topics", topics=[a])
     topics("create_topics", topics={a: {"partitions": 2}})
     feed(job, "a", COUNT)
-    job.service.await_log(f"input '{a}' stands still.* is another topic than the one that was read", 20)
+    job.service.await_log(f"input '{a}' is paused.* is another topic than the one that was read", 20)
     feed(job, "b", COUNT)
     await_size(job, "b", 2 * COUNT)
     topics("delete_topics", topics=[a])
@@ -144,7 +144,7 @@ def test_a_topic_that_goes_while_it_is_read_stops_alone(two_topics, topics, mode
     job.service.await_log("ready")
     time.sleep(1)
     topics("delete_topics", topics=[f"{job.name}-a"])
-    job.service.await_log(f"input '{job.name}-a' stands still", 30)
+    job.service.await_log(f"input '{job.name}-a' is paused", 30)
     await_size(job, "b", 5 * COUNT)
     feed(job, "b", 10 * COUNT)
     await_size(job, "b", 6 * COUNT)
@@ -160,7 +160,7 @@ def test_a_batch_in_doubt_ends_without_a_topic_that_was_deleted_since(two_topics
     assert job.service.run(failpoint="deliver-first:kill") == -9, job.service.log_tail()
     topics("delete_topics", topics=[f"{job.name}-a"])
     job.service.start()
-    job.service.await_log(f"input '{job.name}-a' stands still", 30)
+    job.service.await_log(f"input '{job.name}-a' is paused", 30)
     feed(job, "b", COUNT)
     await_size(job, "b", 2 * COUNT)
     job.service.stop()
@@ -188,7 +188,7 @@ def test_an_output_that_is_deleted_while_nothing_comes_stops_its_topic_only(two_
     job.service.start()
     job.await_relayed(2 * COUNT)
     topics("delete_topics", topics=[f"{job.name}-a_out"])
-    job.service.await_log(f"input '{job.name}-a' stands still", 20)
+    job.service.await_log(f"input '{job.name}-a' is paused", 20)
     feed(job, "b", COUNT)
     await_size(job, "b", 2 * COUNT, 10)
     job.service.stop()
@@ -202,7 +202,7 @@ def test_a_record_that_its_error_topic_refuses_too_stops_its_topic_only(two_topi
                                     for topic in job.inputs})
     refuse_one(job, topics)
     job.service.start()
-    job.service.await_log(f"input '{job.name}-a' stands still.*refuses it too", 20)
+    job.service.await_log(f"input '{job.name}-a' is paused.*refuses it too", 20)
     await_size(job, "b", 2 * COUNT)
     job.service.kill()
     assert recover("verify", job.service.ledger).code == 0
@@ -224,7 +224,7 @@ def test_a_topic_that_was_made_anew_is_not_read_by_a_batch_that_is_planned_ahead
     job.feed(*[(None, 0)] * count, topic="a")
     job.feed(*[(None, number) for number in range(1, count + 1)], topic="b")
     job.service.start(delay_us=300_000)
-    job.service.await_log(f"input '{a}' stands still")
+    job.service.await_log(f"input '{a}' is paused")
     for batch in range(3, count, 3):
         job.service.await_log(f"batch {batch}: staged → delivering")     # the next one is planned
         job.service.signal(signal.SIGHUP)

@@ -34,7 +34,7 @@ static const struct command_line_usage USAGE = {
     .doc =
         "Lets the job go on after Kafka has deleted input records before the job read them. Or "
         "after an output has lost records that Kafka had acknowledged: its log was truncated by an "
-        "unclean leader election, or its topic was deleted and created again; replay sends those "
+        "unclean leader election, or its topic was deleted and recreated; replay sends those "
         "again. Or after a database has lost batches. The next loss stops the job again. CONF is "
         "the service's settings file. The "
         "service must not run.\v"

@@ -1,4 +1,4 @@
-/* oncesink-recover forget CONF --input TOPIC: an input topic was deleted and created again, and the
+/* oncesink-recover forget CONF --input TOPIC: an input topic was deleted and recreated, and the
  * job shall read the new one from its beginning.
  *
  * The topic's offsets in the ledger begin anew, and partitions that it lacks are retired. All
@@ -24,7 +24,7 @@
 static const struct command_line_usage USAGE = {
     .doc =
         "Lets the job read an input topic from its beginning, after the topic was deleted and "
-        "created again. The job's other topics go on where they are. CONF is the service's "
+        "recreated. The job's other topics go on where they are. CONF is the service's "
         "settings file. The service must not run.\v"
         "Without --yes nothing is changed. Exit: 0 shown, or done; 64 the job has never read the "
         "topic; 75 the service runs, or no broker answers; 77 the topic must be fixed first; 65, "
@@ -152,7 +152,7 @@ static bool tell_forgotten(struct survey *survey, struct err *err)
         return false;
     }
     answer_add(&survey->answer,
-               "%s was created again: the job reads it from its beginning, and goes on with its "
+               "%s was recreated: the job reads it from its beginning, and goes on with its "
                "other topics.%s The old topic's unread records are lost.",
                topic,
                survey->stages_batches

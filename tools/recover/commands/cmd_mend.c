@@ -5,7 +5,7 @@
  *
  *     is the ledger there, and sound?    rebuild
  *     is it outdated?                    reconcile
- *     were inputs created again?         forget
+ *     were inputs recreated?         forget
  *     are the group's offsets right?     reconcile; resolve before it, if only the group could tell
  *     are records lost?                  accept-loss, replay; rewind --to-cut
  *     can't a batch in doubt be told?    resolve

@@ -15,7 +15,7 @@
 static bool offsets_refuse_topic(const char *topic, struct err *err)
 {
     return err_set(err, ERR_DECISION, 0,
-                   "input '%s' was deleted and created again, so the job's offsets mean nothing in "
+                   "input '%s' was deleted and recreated, so the job's offsets mean nothing in "
                    "it. Run the job once more, after: %s",
                    topic, advice_command("forget --input %s", topic).text);
 }

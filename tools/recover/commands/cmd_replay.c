@@ -31,7 +31,7 @@ static const struct command_line_usage USAGE = {
     .doc =
         "Sends the records again that an output has lost after Kafka had acknowledged them: its "
         "log "
-        "was truncated by an unclean leader election, or its topic was deleted and created again. "
+        "was truncated by an unclean leader election, or its topic was deleted and recreated. "
         "They "
         "come after newer records then. CONF is the service's settings file. The service must "
         "not run.\v"
@@ -231,7 +231,7 @@ static void judge_gap(struct replay *replay, size_t input_index, size_t output_i
                    output->topic, (int)output->partition);
     }
     if (input->is_other) {
-        why = "the input was created again, too. After forget, the job copies the new topic";
+        why = "the input was recreated, too. After forget, the job copies the new topic";
         goes_on = gap->until;
     } else if (ledger_identity(survey->ledger)->settled == 0) {
         why = "the job hasn't settled its first batch. With auto.offset.reset set to earliest or a "

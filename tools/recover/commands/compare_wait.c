@@ -341,7 +341,7 @@ static int64_t partition_lag(const struct survey_partition *partition,
         shared_offsets_find(written, partition->topic, partition->partition);
     int64_t next = partition->log[OFFSET_LOG_START];
 
-    /* Offsets of a topic that has been created again say nothing about today's records. */
+    /* Offsets of a topic that has been recreated say nothing about today's records. */
     if (row != NULL && row->next_offset > next &&
         !shared_offset_is_of_other_topic(row, survey_topic_id(partition))) {
         next = row->next_offset;

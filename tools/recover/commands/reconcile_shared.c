@@ -249,12 +249,11 @@ static bool prove_copies(struct last_search *it, struct err *err)
         }
         if (copy->proof == COPIES_UNPROVED) {
             it->survey->answer.must_decide = it->survey->answer.lost.is_unknown = true;
-            answer_add(
-                &it->survey->answer,
-                "%s[%" PRId32
-                "] no longer has the last record that was copied. That is harmless after "
-                "compaction. If the topic was deleted and created again, use forget instead.",
-                input->topic, input->partition);
+            answer_add(&it->survey->answer,
+                       "%s[%" PRId32
+                       "] no longer has the last record that was copied. That is harmless after "
+                       "compaction. If the topic was deleted and recreated, use forget instead.",
+                       input->topic, input->partition);
         }
         input->to = copy->next;
         if (input->to < 0 && has_lost_first) {
@@ -411,7 +410,7 @@ static bool refuse_untold(const struct survey *survey, size_t untold, bool is_do
                    "nothing tells up to where %zu input partitions were copied (see above).%s Look "
                    "for the last record of each, set the offsets of group '%s' to just after these "
                    "(kafka-consumer-groups --reset-offsets), then: %s. But for a topic that was "
-                   "deleted and created again, run forget instead",
+                   "deleted and recreated, run forget instead",
                    untold, is_done ? "" : " First do the others: add --yes.", config->group_id,
                    advice_command("reconcile --yes").text);
 }

@@ -246,7 +246,7 @@ static bool check_inputs(struct reconstruct *it, struct err *err)
             return refuse_lost_tables(err);
         }
         if (partition == NULL && survey_find(survey, SIDE_INPUTS, source->topic, 0) != NULL) {
-            continue; /* the topic was created again, with fewer partitions */
+            continue; /* the topic was recreated, with fewer partitions */
         }
         if (partition == NULL) {
             return err_set(err, ERR_DECISION, 0,

@@ -67,7 +67,7 @@ MUST_CHECK bool reconstruct_prove_inputs(struct reconstruct *it, struct err *err
 /* Warns that the ledger's offset of this input is one of a deleted topic. */
 void reconstruct_tell_deleted(const struct reconstruct *it, size_t index);
 
-/* True: the output was created again, and nobody has decided about its loss. Its rows stay as they
+/* True: the output was recreated, and nobody has decided about its loss. Its rows stay as they
  * are, so the job meets that loss. */
 bool reconstruct_leaves_loss(const struct reconstruct *it, const struct survey_partition *output);
 

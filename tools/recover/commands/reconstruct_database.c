@@ -126,7 +126,7 @@ bool reconstruct_follow_database(struct reconstruct *it, struct err *err)
         survey->answer.lost.is_unknown |= input->is_other;
         if (input->is_other && input->partition == 0) {
             fprintf(stderr,
-                    "%s was deleted and created again, and its unread records are lost. To read "
+                    "%s was deleted and recreated, and its unread records are lost. To read "
                     "the new topic, run this afterwards: %s\n",
                     input->topic, advice_command("forget --input %s", input->topic).text);
         }

@@ -23,7 +23,7 @@ void reconstruct_tell_deleted(const struct reconstruct *it, size_t index)
     const struct evidence_input *input = &it->inputs[index];
 
     reconstruct_warn(it,
-                     "%s[%d] was deleted and created again. To read the new topic, run this "
+                     "%s[%d] was deleted and recreated. To read the new topic, run this "
                      "afterwards: %s\n",
                      input->topic, (int)input->partition,
                      advice_command("forget --input %s", input->topic).text);
@@ -83,8 +83,8 @@ bool reconstruct_prove_inputs(struct reconstruct *it, struct err *err)
     if (targets.size > 0) {
         it->must_decide = true;
         reconstruct_warn(it,
-                         "No mark has the input's topic id. If the topic was deleted and created "
-                         "again, the job skips its first records. Only in that case, run this "
+                         "No mark has the input's topic id. If the topic was deleted and "
+                         "recreated, the job skips its first records. Only in that case, run this "
                          "afterwards: %s%s\n",
                          survey->stages_batches ? advice_command("restart-from-beginning").text
                                                 : advice_command("rewind").text,
@@ -187,7 +187,7 @@ static void output_tell_loss(struct reconstruct *it, size_t output, bool is_all)
     if (targets.size > 0) {
         it->must_decide = true;
         answer_add(&survey->answer,
-                   "If output '%s' was deleted and created again, its records are "
+                   "If output '%s' was deleted and recreated, its records are "
                    "lost.",
                    definition->outputs[output].topic);
         reconstruct_warn(

@@ -27,7 +27,7 @@ struct replay_gap {
     size_t copied_count;
     int64_t copied_until; /* the highest `until` that one of them has had */
     size_t copied_passed; /* so many of them end before the record that is read next */
-    bool went_back;       /* the input's offsets did: it was created again, say */
+    bool went_back;       /* the input's offsets did: it was recreated, say */
 };
 
 struct replay {

@@ -169,9 +169,9 @@ static void judge_unsure(struct replay *replay, size_t index)
         answer_add(&survey->answer,
                    "%s[%d] doesn't have all records that other processes have copied from it. %s",
                    input->topic, (int)input->partition,
-                   trusts ? "If that isn't compaction's doing, and the topic was created again, "
+                   trusts ? "If that isn't compaction's doing, and the topic was recreated, "
                             "records will be missing: the offsets of those batches aren't sent."
-                          : "Perhaps it was created again, or truncated. The offsets of those "
+                          : "Perhaps it was recreated, or truncated. The offsets of those "
                             "batches are sent again, which may duplicate records.");
         (trusts ? &survey->answer.lost : &survey->answer.duplicated)->is_unknown = true;
     }

@@ -29,7 +29,7 @@ static void warn_of_offsets(const struct replay *replay, size_t index, bool has_
     }
     if (began->after_batch != 0) {
         answer_add(&survey->answer,
-                   "%s[%d] went back to a lower offset, as a topic that is created again does. "
+                   "%s[%d] went back to a lower offset, as a topic that is recreated does. "
                    "What was copied before that isn't sent again. If it is still the same topic, "
                    "rewind --to sends that, with duplicates of what the outputs have.",
                    input->topic, (int)input->partition);
@@ -67,7 +67,7 @@ static bool warn_of_old_topic(const struct replay *replay, size_t index, struct 
     }
     if (old_until > 0 && replay->beginnings[index].after_batch == 0) {
         answer_add(&survey->answer,
-                   "%s was created again. What was copied of the old topic isn't sent again, and "
+                   "%s was recreated. What was copied of the old topic isn't sent again, and "
                    "some records of the new one may be left out.",
                    topic);
         survey->answer.lost.is_unknown = true;

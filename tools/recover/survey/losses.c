@@ -21,7 +21,7 @@ static bool refuse_missing(const struct survey *survey, const struct survey_part
                    survey_advise_output(survey, partition->topic, partition->partition).text);
 }
 
-/* `stored`: the loss that the job has met there, NULL = none. A topic that nobody has created again
+/* `stored`: the loss that the job has met there, NULL = none. A topic that nobody has recreated
  * yet can only be judged when it is there. */
 static bool judge_output(const struct survey *survey, struct survey_partition *partition,
                          bool is_other, const struct ledger_loss *stored, struct err *err)
@@ -111,7 +111,7 @@ static void losses_list(struct survey *survey, const struct stored_losses *store
         struct survey_partition *partition = &outputs->items[i];
         const struct ledger_loss *met = find_stored(stored, partition);
         struct ledger_loss *loss = &losses->items[i];
-        const char *how = partition->is_other ? "was created again, without" : "has lost";
+        const char *how = partition->is_other ? "was recreated, without" : "has lost";
 
         partition->to = place_after(survey, partition);
         if (met != NULL && met->is_aborted && met->found_offset == partition->from) {

@@ -1,5 +1,5 @@
 /* Output partitions that have lost records which Kafka had acknowledged: the log was cut by an
- * unclean leader election, or the topic was deleted and created again (R8, an output that lost
+ * unclean leader election, or the topic was deleted and recreated (R8, an output that lost
  * records). What accept-loss and replay share. */
 #ifndef LOSSES_H
 #define LOSSES_H

@@ -1,4 +1,4 @@
-/* Looks for rows that output.table has made of a topic that was deleted and created again
+/* Looks for rows that output.table has made of a topic that was deleted and recreated
  * (table/def/old_offsets.h). Main thread. */
 #ifndef OLD_ROWS_H
 #define OLD_ROWS_H

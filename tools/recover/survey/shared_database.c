@@ -244,7 +244,7 @@ static bool reconcile_check(const struct survey *survey, struct err *err)
         if (row != NULL && shared_offset_is_of_other_topic(row, survey_topic_id(partition))) {
             return err_set(
                 err, ERR_DECISION, 0,
-                "input '%s' was deleted and created again. To read it from its beginning: %s",
+                "input '%s' was deleted and recreated. To read it from its beginning: %s",
                 partition->topic, advice_command("forget --input %s", partition->topic).text);
         }
     }

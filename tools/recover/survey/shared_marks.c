@@ -113,7 +113,7 @@ void shared_marks_drop_outputs(struct survey *survey, struct survey_partition *i
             input->to = input->mark.offset;
             if (tells && input->to > 0) {
                 answer_add(&survey->answer,
-                           "%s was created again. What the job had sent to it for %s[%d] below "
+                           "%s was recreated. What the job had sent to it for %s[%d] below "
                            "offset %s is lost.",
                            info->topic, input->topic, (int)input->partition,
                            TEXT_NUMBER(input->to));

@@ -16,7 +16,7 @@ MUST_CHECK bool shared_marks_ask_at_rest(struct survey *survey, struct err *err)
  * saying goodbye). */
 MUST_CHECK bool shared_marks_write(struct survey *survey, struct err *err);
 
-/* Takes those of the survey's outputs out of the input's mark that were deleted and created again.
+/* Takes those of the survey's outputs out of the input's mark that were deleted and recreated.
  * Sets `to` if there is one, else to −1. `tells`: the answer gets the loss. */
 void shared_marks_drop_outputs(struct survey *survey, struct survey_partition *input, bool tells);
 
