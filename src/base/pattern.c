@@ -163,7 +163,7 @@ void pattern_error(int code, const regex_t *regex, char *text_out, size_t size)
     }
     snprintf(text_out, size,
              "it is too costly: write fewer alternatives and smaller counts, and don't repeat what "
-             "may be empty (see oncesinkd(8), Limits)");
+             "may be empty (see oncesink-limits(7), Sizes)");
 }
 
 /* ---- Perl's classes ---- */

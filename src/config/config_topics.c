@@ -161,7 +161,7 @@ bool config_topics_check_patterns(const struct config *config, struct err *err)
                        "%s: with group.share = true and the regular expression '%s', "
                        "auto.offset.reset must be earliest: a process with a new ledger can't tell "
                        "a new topic from an old one, and would skip its records. To skip old "
-                       "records at the job's first start: oncesink-sharing(7), Topic patterns",
+                       "records at the job's first start: oncesink-availability(7), Topic patterns",
                        config_row_origin(config, "auto.offset.reset"), pattern);
     }
     for (size_t i = 0; !config->two_clusters && i < sizeof(TARGETS) / sizeof(TARGETS[0]); i++) {

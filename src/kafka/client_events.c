@@ -127,7 +127,9 @@ static void on_refused_thread(const rd_kafka_t *client)
     client_cluster_trouble(client_side_of(client), RD_KAFKA_RESP_ERR__CRIT_SYS_RESOURCE,
                            THREADS_ADVICE, text, &news, &login);
     if (news) {
-        log_warning("%s: no thread for a broker: %s; trying again", rd_kafka_name(client), text);
+        log_warning("%s: no thread for a broker: %s; trying again. If this lasts, raise TasksMax "
+                    "or ulimit -u",
+                    rd_kafka_name(client), text);
     }
 }
 

@@ -157,7 +157,7 @@ static bool mark_judge(struct group_offsets *writer, struct err *err)
                 writer->group, old->topic, old->partition, they->uuid, they->incarnation,
                 they->batch, we->uuid, we->incarnation,
                 strcmp(they->uuid, we->uuid) != 0
-                    ? "another job uses this group"
+                    ? "another job uses this group: give one of the jobs another group.id"
                     : "another process works on a copy of this ledger: end one of the two, then ",
                 strcmp(they->uuid, we->uuid) != 0 ? "" : advice_command("reconcile").text);
         }

@@ -146,7 +146,8 @@ bool start_group_is_ahead(rd_kafka_t *admin, const struct config *config,
             err_set(why, ERR_DECISION, 0,
                     "input.start counts only at the job's first start. Group '%s' is at offset "
                     "%" PRId64 " of '%s'[%" PRId32 "] now, and the job at %" PRId64
-                    ": both read the records between",
+                    ": both read the records between. Stop that group's consumers or the job, and "
+                    "look for duplicates",
                     config->start_group, items[i].offset, items[i].topic, items[i].partition,
                     next[i].offset);
         }

@@ -116,7 +116,8 @@ static void warn_of_topic(struct topic_metadata *metadata, const char *what,
     if (!metadata->warned_of_topic) {
         metadata->warned_of_topic = true;
         log_warning("the %s of topic '%s' can't be asked: %s; a recreated topic, compaction and "
-                    "short retention go unnoticed",
+                    "short retention go unnoticed. Check the ACLs Describe and DescribeConfigs on "
+                    "the topic",
                     what, info->topic, why);
     }
 }

@@ -177,7 +177,8 @@ bool ledger_empty_wal(struct ledger *ledger)
         sqlite3_wal_checkpoint_v2(ledger->db, "main", SQLITE_CHECKPOINT_PASSIVE, &in_wal, &copied);
     if (code != SQLITE_OK && code != SQLITE_BUSY) {
         /* Nothing is lost: what isn't copied stays in the WAL. */
-        log_warning("ledger %s: cannot copy its WAL into the file: %s; trying again later",
+        log_warning("ledger %s: cannot copy its WAL into the file: %s; trying again later. Check "
+                    "the ledger's disk",
                     ledger->path, sqlite3_errmsg(ledger->db));
     }
     sqlite3_close(lock);

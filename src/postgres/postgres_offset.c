@@ -9,7 +9,7 @@
  * only waits for a process that hangs, or whose machine is gone. */
 enum { ACQUIRE_LOCK_MS = 1000 };
 
-/* oncesink-sharing(7) has the same statements, for roles that may not create tables. */
+/* oncesink-availability(7) has the same statements, for roles that may not create tables. */
 #define TABLES_SQL                                                                                 \
     "CREATE TABLE IF NOT EXISTS oncesink_offset (job text, topic text, partition integer, "        \
     "topic_id text NOT NULL, next_offset bigint NOT NULL, owner text NOT NULL, "                   \
@@ -53,9 +53,10 @@ bool postgres_offset_make_tables(struct postgres *postgres, struct err *err)
         return true;
     }
     return err->kind == ERR_DECISION &&
-           err_wrap(err,
-                    "the job can't make its tables oncesink_offset and oncesink_set_aside; "
-                    "oncesink-sharing(7), In PostgreSQL, has the statements for somebody who may");
+           err_wrap(
+               err,
+               "the job can't make its tables oncesink_offset and oncesink_set_aside; "
+               "oncesink-availability(7), In PostgreSQL, has the statements for somebody who may");
 }
 
 bool postgres_offset_try(struct postgres *postgres, struct err *err)

@@ -1,4 +1,4 @@
-/* oncesink-events(7), "Events of other forms". */
+/* oncesink-debezium(7), "Change events". */
 #include "support_ledger.h"
 #include "support_scene.h"
 

@@ -1,4 +1,4 @@
-/* oncesink-tables(7), "Which row" and "Columns", and oncesink-events(7), for the ledger. */
+/* oncesink-tables(7), "Which row" and "Columns", and oncesink-debezium(7), for the ledger. */
 #include "support_scene.h"
 
 #include <setjmp.h>

@@ -1,4 +1,4 @@
-/* The recipe windows.sql of oncesink-recipes(7) with clocks and pauses that --try can't show: there
+/* The recipe windows.sql of oncesink-sql(7) with clocks and pauses that --try can't show: there
  * the time of a batch is that of its records. */
 #include "support_ledger.h"
 #include "support_user_sql.h"

@@ -147,9 +147,11 @@ static void look_list_topics(struct look *look)
 static void look_warn(struct look *look, const char *topic, const char *why)
 {
     if (!look->has_warned) {
-        log_warning("the group has no mark, and '%s' %s: nothing tells whether this is the newest "
-                    "ledger. If it isn't, all that was delivered since is duplicated",
-                    topic, why);
+        log_warning(
+            "the group has no mark, and '%s' %s: nothing tells whether this is the newest "
+            "ledger. If it isn't, all that was delivered since is duplicated. If the ledger is a "
+            "backup, stop the job, and see oncesink-recover(8), 'A lost or damaged ledger'",
+            topic, why);
     }
     look->has_warned = true;
 }

@@ -90,7 +90,8 @@ static bool refuse_second(const struct job *job, struct err *err)
                              "start it in another folder, or set another ledger.path");
     }
     return err_set(err, ERR_LOCKED, 0,
-                   "%s; if several processes shall do the job: oncesink-sharing(7)", locked.text);
+                   "%s; if several processes shall do the job: oncesink-availability(7)",
+                   locked.text);
 }
 
 /* A standby with a typo would look ready until it is needed. It has no ledger yet, whose tables and

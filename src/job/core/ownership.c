@@ -122,7 +122,7 @@ bool ownership_refuse(const struct runtime *runtime, enum mark_verdict verdict,
         return err_set(err, ERR_DECISION, 0,
                        "several processes share this job (group '%s' carries the mark of ledger "
                        "%s): set group.share = true here, too. How one goes on alone: "
-                       "oncesink-sharing(7)",
+                       "oncesink-availability(7)",
                        group, mark->uuid);
     }
     has_tables = ownership_has_tables(config);

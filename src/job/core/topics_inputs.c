@@ -164,7 +164,8 @@ static bool inputs_begin(struct topics *topics, struct new_inputs *added, enum o
     if (from == OFFSET_AT_TIME &&
         topics->runtime->config->start_ms > clock_wall_ms(&topics->runtime->clock)) {
         log_warning("input.start is in the future. The job doesn't wait for that time: a new input "
-                    "begins at its present end, as with latest");
+                    "begins at its present end, as with latest. If the date or the zone is wrong, "
+                    "correct it, and run restart-from-beginning");
     }
     if (topics->inputs.count > 0) {
         const char *where = from == OFFSET_LOG_START ? "they are read from their beginning"

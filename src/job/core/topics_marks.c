@@ -98,7 +98,7 @@ static bool output_check(const struct topics *topics, const struct topic_info *i
            err_set(err, ERR_DECISION, 0,
                    "output '%s' has lost records: it was deleted and recreated. Stop "
                    "all processes of the job. To send the records again, see "
-                   "oncesink-sharing(7), 'Sending records again'. To go on without them: %s",
+                   "oncesink-availability(7), 'Sending records again'. To go on without them: %s",
                    info->topic, advice_command("accept-loss").text);
 }
 

@@ -96,7 +96,7 @@ bool database_progress_check(const struct database_progress *progress, const str
     if (progress->found.is_shared) {
         return err_set(err, ERR_DECISION, 0,
                        "several processes share the job '%s' in the database %s: set group.share = "
-                       "true here, too. How one goes on alone: oncesink-sharing(7)",
+                       "true here, too. How one goes on alone: oncesink-availability(7)",
                        config->job_name, name);
     }
     switch (progress->verdict) {

@@ -115,7 +115,9 @@ static struct overlap overlap_find(rd_kafka_t *admin, const char *group,
     ok = group_offsets_read(admin, group, OFFSETS_AS_THEY_ARE, items, position->count, &LOOK,
                             &trouble);
     if (!ok) {
-        log_warning("cannot look for a second writer in group '%s': %s", group, trouble.text);
+        log_warning("cannot look for a second writer in group '%s': %s. If this lasts, check the "
+                    "ACL Describe on that group",
+                    group, trouble.text);
     }
     for (size_t i = 0; i < position->count; i++) {
         items[i].offset = ok ? items[i].offset : -1;

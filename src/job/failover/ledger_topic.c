@@ -51,7 +51,8 @@ bool topic_check_writer(const struct ledger_topic *it, const struct ledger_image
     return strcmp(tail->writer, it->replica.timeline.id) == 0 ||
            err_set(err, ERR_RESTART, 0,
                    "another process has taken the job over, by ledger.topic '%s'; nothing is lost, "
-                   "and the next start here is a standby",
+                   "and the next start here is a standby. If this machine was not down, raise "
+                   "session.timeout.ms",
                    it->name);
 }
 

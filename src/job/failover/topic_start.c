@@ -66,7 +66,7 @@ bool topic_judge(struct ledger_topic *it, const char *path, const struct ledger_
         return err_set(
             err, ERR_LEDGER, 0,
             "ledger %s is damaged, and ledger.topic '%s' has none. Move it away; then see "
-            "oncesink-troubleshooting(7), 'A lost or damaged ledger'",
+            "oncesink-recover(8), 'A lost or damaged ledger'",
             path, it->name);
     case HEAD_CONFLICT:
         return start_refuse_conflict(it, path, head, local_out, err);
@@ -81,7 +81,7 @@ bool topic_refuse_damage(const struct ledger_topic *it, struct err *err)
         "ledger.topic '%s' has lost records, or has damaged ones, so the ledger can't be "
         "restored. Start the job on the machine that ran it last: that mends the topic. "
         "If that disk is lost, name a topic that isn't there yet, and see "
-        "oncesink-troubleshooting(7), 'A lost or damaged ledger'",
+        "oncesink-recover(8), 'A lost or damaged ledger'",
         it->name);
 }
 
@@ -228,7 +228,7 @@ static void start_tell(const struct ledger_topic *it, const struct local_ledger 
     }
     if (topic_known(it)->replicas == 1) {
         log_warning("ledger.topic '%s' has one replica: if that broker's disk is lost, only this "
-                    "machine has the ledger",
+                    "machine has the ledger. Add replicas to the topic",
                     it->name);
     }
 }
@@ -299,7 +299,7 @@ bool ledger_topic_name_first(const struct config *config, struct err *err)
         }
     } else if (ok && look.restores) {
         log_warning("ledger.topic '%s' has a ledger already, and the next start replaces this one "
-                    "with it. To edit that ledger, see oncesink-failover(7)",
+                    "with it. To edit that ledger, see oncesink-availability(7)",
                     it->name);
     }
     ledger_topic_close(it);

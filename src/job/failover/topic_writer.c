@@ -136,7 +136,9 @@ static bool writer_may_go_on(struct ledger_topic *it, const struct patience *pat
     if (writer->refusal != RD_KAFKA_RESP_ERR_NO_ERROR) {
         return err_set(
             err, kind == ERR_DECISION || kind == ERR_CONTENT ? ERR_DECISION : ERR_PRODUCER,
-            (int)writer->refusal, "a page was refused: %s", rd_kafka_err2str(writer->refusal));
+            (int)writer->refusal,
+            "a page was refused: %s. Check the max.message.bytes and the ACLs of ledger.topic",
+            rd_kafka_err2str(writer->refusal));
     }
     if (patience != NULL && patience->stopped != NULL && patience->stopped(patience->arg)) {
         return err_set(err, ERR_STOPPED, 0, "asked to stop while a commit was under way");

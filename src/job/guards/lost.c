@@ -18,7 +18,8 @@ void lost_warn_of_compaction(const char *output)
 {
     log_warning(
         "output '%s' is compacted, and has records of several input partitions: it may lose "
-        "some of a batch in doubt, and a recovery would then stop",
+        "some of a batch in doubt, and a recovery would then stop. Turn the output's compaction "
+        "off",
         output);
 }
 
@@ -48,7 +49,8 @@ void lost_warn(const struct topics *topics)
                 "output '%s' keeps records for %" PRId64 " ms, less than its input '%s' "
                 "(%" PRId64
                 " ms, -1 = for ever): records with old timestamps may be deleted there while "
-                "a batch is in doubt, and a recovery would then stop",
+                "a batch is in doubt, and a recovery would then stop. Raise the output's "
+                "retention.ms",
                 to->topic, to->retention_ms, from->topic, from->retention_ms);
         }
     }

@@ -151,8 +151,9 @@ bool reconfigure_warn_of_start(const struct job *job, struct err *err)
     free(last);
     /* A member's ledger doesn't know where the job is. */
     if (has_changed && job->topics.keeper->shares_inputs) {
-        log_warning(NO_EFFECT ". To move a shared job's offsets, see oncesink-sharing(7), 'Sending "
-                              "records again'. Moving them back gives duplicates");
+        log_warning(NO_EFFECT
+                    ". To move a shared job's offsets, see oncesink-availability(7), 'Sending "
+                    "records again'. Moving them back gives duplicates");
     } else if (has_changed) {
         start_advise_move(job);
     }

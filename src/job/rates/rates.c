@@ -103,7 +103,7 @@ static void warn_of_never(const struct config *config)
             (double)interval_ms / 1000.0 * (double)cap < 1) {
             log_warning("a cap of %" PRId64 " records/s is less than a record in batch.interval.ms "
                         "= %" PRId64 ", and rate.min.per.partition is 0: its partitions are never "
-                        "read",
+                        "read. Raise the cap, or rate.min.per.partition",
                         cap, interval_ms);
             return;
         }

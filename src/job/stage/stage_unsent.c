@@ -143,7 +143,7 @@ static bool resending_check_losses(const struct resending *it, struct err *err)
         "%" PRId64 ", and %s",
         count, first->topic, (int)first->partition, first->offset,
         definition_find_input(&it->retry->from.definition, first->topic) < 0
-            ? "that topic is paused or not in input.topics"
+            ? "that topic is paused or not in input.topics (fix that, and no dead letter is lost)"
             : "that topic no longer has them");
     if (it->retry->from.definition.on_data_loss != ON_DATA_LOSS_CONTINUE) {
         return err_set(err, ERR_DECISION, 0,

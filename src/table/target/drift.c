@@ -462,7 +462,7 @@ static void drift_compare_tables(struct drift *drift, const struct change *chang
         strlist_add(
             &drift->signs,
             mem_print("the source tables %.*s and %.*s have different fields. One table gets "
-                      "the rows of both. The recipe split.sql of oncesink-recipes(7) gives "
+                      "the rows of both. The recipe split.sql of oncesink-sql(7) gives "
                       "each its own topic",
                       err_fit(source->table, NAMES_SHOWN), source->table,
                       err_fit(other.table, NAMES_SHOWN), other.table));

@@ -157,7 +157,7 @@ bool near_miss_refuse_renamed_key(const struct topic_target *topic, const struct
                : mem_text("");
     (void)row_refuse_table(row,
                            "%s: the source's key has the field %.63s in place of %s. If that is "
-                           "another column, see oncesink-drift(7), A changed key. If the source "
+                           "another column, see oncesink-debezium(7), A changed key. If the source "
                            "has only renamed it, %srun: %sALTER TABLE %s RENAME COLUMN %s TO %s;",
                            def->name, field, gone->name,
                            def->dialect->is_ledger ? "stop the job and " : "", drop, def->root_name,

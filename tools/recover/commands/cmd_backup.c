@@ -83,7 +83,7 @@ static bool copy_ledger(const struct command_line *line, struct config *config,
                identity.uuid);
     } else {
         printf("%s: ledger %.12s as of batch %" PRId64 " settled%s, %s\n"
-               "how to use it later: oncesink-troubleshooting(7), 'A lost or damaged ledger'\n",
+               "how to use it later: oncesink-recover(8), 'A lost or damaged ledger'\n",
                line->copy, identity.uuid, identity.settled,
                identity.batch > identity.settled ? ", one batch in doubt" : "",
                *findings_out == 0 ? "sound" : "not sound");

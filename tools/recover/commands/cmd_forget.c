@@ -178,11 +178,10 @@ static bool tell_forgotten(struct survey *survey, struct err *err)
         return false;
     }
     if (has_moved) {
-        answer_add(
-            &survey->answer,
-            "It is on another cluster now. Copies of records that the job has read are "
-            "duplicated, unless you skip them before its start: oncesink-troubleshooting(7), "
-            "'A move to another cluster'.");
+        answer_add(&survey->answer,
+                   "It is on another cluster now. Copies of records that the job has read are "
+                   "duplicated, unless you skip them before its start: oncesink-recover(8), "
+                   "'A move to another cluster'.");
         survey->answer.duplicated.is_unknown = true;
     }
     return true;

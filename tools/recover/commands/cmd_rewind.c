@@ -182,7 +182,7 @@ static bool limit_targets(struct survey *survey, int64_t *offsets_out, struct er
            err_set(err, ERR_DECISION, 0,
                    "no input was truncated before batch %" PRId64 ", which is in doubt: start the "
                    "service. If it stops again, because the batch needs input records that are "
-                   "gone: oncesink-troubleshooting(7), 'When nothing can be proved'",
+                   "gone: oncesink-recover(8), 'When nothing can be proved'",
                    survey->batch.number);
 }
 

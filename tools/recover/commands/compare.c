@@ -56,7 +56,7 @@ bool compare_init(struct compare *compare, struct survey *survey, bool is_repair
         return err_set(err, ERR_SETTINGS, 0,
                        "with output.table.route, a table has only a part of its source's rows, "
                        "so it can't be compared or repaired. Let Debezium take a new snapshot: see "
-                       "oncesink-drift(7)");
+                       "oncesink-debezium(7)");
     }
     if (options.deletes && config->table.deletes == TABLE_DELETES_IGNORE) {
         return err_set(
@@ -69,7 +69,7 @@ bool compare_init(struct compare *compare, struct survey *survey, bool is_repair
             err, ERR_SETTINGS, 0,
             "source.database isn't set: name the database that Debezium reads, in PostgreSQL, "
             "MySQL or MariaDB. For another source, let Debezium take a new snapshot: see "
-            "oncesink-drift(7)");
+            "oncesink-debezium(7)");
     }
     if (compare->diff->is_mysql && survey->line.watch) {
         return err_set(err, ERR_SETTINGS, 0,

@@ -306,7 +306,7 @@ static bool proof_judge(const struct proof *proof, struct compare *compare, bool
             stderr,
             "oncesink-recover: no new event has come, so the connector may be behind, and a late "
             "change may look like a difference. See %s\n",
-            diff->is_mysql ? "oncesink-mysql(7)" : "oncesink-drift(7), The heartbeat");
+            diff->is_mysql ? "oncesink-mysql(7)" : "oncesink-debezium(7), The heartbeat");
     }
     return true;
 }

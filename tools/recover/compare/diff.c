@@ -286,7 +286,7 @@ bool diff_refuse_connector(const struct diff_table *table, const char *server, s
         err, ERR_SETTINGS, 0,
         "the events of '%s' are from %s, but source.database is in %s. Name the database "
         "that Debezium reads, if that is in PostgreSQL, MySQL or MariaDB. Otherwise let "
-        "Debezium take a new snapshot: see oncesink-drift(7)",
+        "Debezium take a new snapshot: see oncesink-debezium(7)",
         table->topic, table->source_table->connector, server);
 }
 

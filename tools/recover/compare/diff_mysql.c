@@ -33,7 +33,7 @@ static const char UNNAMED[] =
     "Start the job with source.database. Flattened events "
     "need the __debezium headers of a recent connector, this setting there, and then a new event: "
     "transforms.NAME.add.fields=op,db,table,source.ts_ms,source.snapshot,source.file,source.pos "
-    "(with a table that has no key, first read oncesink-events(7), Flattened events)";
+    "(with a table that has no key, first read oncesink-debezium(7), Flattened events)";
 
 /* ---- the server ---- */
 

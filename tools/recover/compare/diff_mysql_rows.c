@@ -187,7 +187,7 @@ static bool reading_fetch_all(struct reading *reading, struct err *err)
     return reading->is_at_end ||
            reading_refuse(reading,
                           "it is too large for one SELECT, and the two tables have no keys to read "
-                          "it by. See oncesink-compare(7)",
+                          "it by. Give both tables a primary key",
                           err);
 }
 

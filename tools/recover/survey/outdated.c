@@ -126,7 +126,7 @@ static bool inquiry_ask_group(struct inquiry *inquiry, struct err *err)
             outdated->signs = OUTDATED_BY_GROUP;
             err_set(&outdated->why, ERR_DECISION, 0,
                     "several processes have shared this job: set group.share = true here, too. How "
-                    "one goes on alone: oncesink-sharing(7)");
+                    "one goes on alone: oncesink-availability(7)");
         }
     }
     outdated->is_of_other_ledger = verdict == MARK_OTHER_LEDGER;
