@@ -1,5 +1,6 @@
 """http.listen of a real job: ready when it is, the metrics of the file, and nothing is held up."""
 
+import contextlib
 import html
 import json
 import re
@@ -9,9 +10,10 @@ import subprocess
 import time
 
 import prometheus_text
+import pytest
 from job_status import address, await_not_told, await_told, get
 from proxy import cut_before
-from service import SLOWNESS
+from service import SLOWNESS, wait_until
 
 
 def await_answer(service, path, status, words="", timeout_s=120):
@@ -96,6 +98,53 @@ def test_the_page_shows_a_person_what_the_ledger_has(new_job, tmp_path):
     data = json.loads(get(job.service, "/data.json")[1])
     assert data["totals"]["records"] == 1234
     job.service.stop()
+
+
+def test_the_page_gives_back_pressure_s_rate_only_if_that_rate_is_the_limit(new_job, tmp_path):
+    """The ledger gets a last batch, five minutes ago, with the limit in question."""
+    job = new_job(settings={"http.listen": "127.0.0.1:0", "rate.max.per.partition": 500})
+    job.feed(3)
+    job.service.start()
+    job.await_relayed(3)
+    await_answer(job.service, "/data.json", 200, '"in_doubt":null')
+
+    def page_after(script):
+        with contextlib.closing(sqlite3.connect(job.service.ledger, timeout=60)) as ledger:
+            ledger.executescript(script)
+        return page_in_a_browser(job.service, tmp_path / "browser")
+
+    page = page_after("""
+        DROP TRIGGER oncesink_batch_plan_kept; DROP TRIGGER oncesink_batch_outcome_kept;
+        UPDATE oncesink_batch SET limited_by = 'cap', rate = 19169;
+        DELETE FROM oncesink_minute;
+        INSERT INTO oncesink_minute SELECT unixepoch() / 60 - 5, max(batch), 60, 90000, 90000, 1, 1, 19169, 0 FROM batches""")
+    assert "\nLimited by\nrate.max.per.partition\n" in page and "\nRecords\nin\nhighest 1,500/s\n" in page, page
+    assert "19,169" not in page, page
+    chart = "\nRecords\nin\nallowed by back-pressure\nhighest 19,169/s\n"
+    page = page_after("UPDATE oncesink_batch SET limited_by = 'estimator'")
+    assert "\nLimited by\nbackpressure.enabled, 19,169/s\n" in page and chart in page, page
+    page = page_after("UPDATE oncesink_batch SET limited_by = 'none';"
+                      "UPDATE oncesink_setting SET value = '0' WHERE name = 'rate.max.per.partition'")
+    assert chart in page, page
+
+
+@pytest.mark.parametrize("place", ["sqlite", "postgres"])
+def test_the_page_shows_a_job_s_tables_and_rows(request, new_case, tmp_path, place):
+    settings = {"output.database": request.getfixturevalue("database").address} if place == "postgres" else {}
+    case = new_case({"in": 1}, **settings, **{"output.table": "clicks", "output.table.rules": "append",
+                                            "output.create.tables": "true", "http.listen": "127.0.0.1:0"})
+    del case.service.settings["output.topic"], case.service.settings["error.topic"]
+    case.service.start()
+    for total in 25, 50:
+        case.feed(*[(None, {"ms": 1})] * 25)
+        wait_until(lambda: case.service.rows("SELECT records FROM totals")[0][0] == total)
+    page = page_in_a_browser(case.service, tmp_path / "browser")
+    assert "\nRows written\n50\n" in page and "\nTables\nclicks\n" in page and "Records out" not in page, page
+    if place == "sqlite":
+        with contextlib.closing(sqlite3.connect(case.service.ledger, timeout=60)) as ledger:
+            ledger.executescript('CREATE TABLE "<i>" (n); UPDATE oncesink_ledger SET total_batches = total_batches + 1')
+        page = page_in_a_browser(case.service, tmp_path / "browser")
+        assert re.search(r"\nRows written, last \d+ batches\n50\n", page) and "\nTables\n<i>, clicks\n" in page, page
 
 
 def test_readers_that_dawdle_hold_up_no_batch(new_job):
