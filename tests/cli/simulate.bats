@@ -359,6 +359,54 @@ load() { for second in $(seq "$1" "$2"); do echo "$second $3"; done; }
     complains_of "standard input has no line with arrivals"
 }
 
+@test "a load as a spreadsheet exports it gives the same answer" {
+    : >job.conf
+    printf -- '-1 900,300\n1 12000,50\n' >load
+    run_it run --config job.conf --arrivals load --speed 1000
+    clean=$output
+    for export in 'second,p0,p1\n-1,900,300\n1,12000,50\n' \
+        '\xef\xbb\xbfZeit (s);Partition 0;Partition 1\r\n-1;900;300\r\n1;12000;50\r\n' \
+        'second\tp0\tp1\n-1\t900\t300\n1\t12000\t50' \
+        '\xef\xbb\xbf"second","a, b","c"\r\n"-1","900","300"\r\n"1","12000","50"\r\n' \
+        '"-1"\t"900"\t"300"\n1\t\t12000,50\t\n'; do
+        printf -- "$export" >load
+        run_it run --config job.conf --arrivals load --speed 1000
+        [ "$status:$complaints:$output" = "0::$clean" ] || { echo "$export: $complaints"; return 1; }
+    done
+}
+
+@test "thousands separators, and a spreadsheet's cells that aren't numbers, are named with their line" {
+    : >job.conf
+    bad() {
+        printf '# a load\n%s\n' "$1" >load
+        run_it run --config job.conf --arrivals load --speed 1000
+        complains_of "load, line 2: " "$2" || { echo "to: $1"; return 1; }
+    }
+    for line in '0 12,000' $'0\t1,250,050' '0,"12,500"' '0;12,500' $'0\t"12,500"' $'0\t12,500\t300'; do
+        bad "$line" 'without thousands separators'
+    done
+    bad '0;12.500' "not '12.500'"
+    bad '0;12 500' 'one word too many'
+    bad '0;;5' "not ''"
+    bad ';' 'SECOND is missing'
+    bad 'x 1,1' "not 'x'"
+    bad ',second,p0' "not 'second,p0'" # with a column of row numbers
+}
+
+@test "a first line that may have partitions or thousands has partitions, and a warning" {
+    : >job.conf
+    echo '-1 12,500' >load
+    run_it run --config job.conf --arrivals load --speed 1000
+    [ "$status" -eq 0 ]
+    [[ $output == *"records:        512 in "* ]]
+    [[ $complaints == "oncesink-simulate: warning: line 1 is read as 2 partitions."* ]]
+    for line in '-1;12;500' '-1 1200,500' '-1 12,50' '-1 0,500' '-1 1200,050'; do
+        echo "$line" >load
+        run_it run --config job.conf --arrivals load --speed 1000
+        [ "$status:$complaints" = 0: ]
+    done
+}
+
 @test "with interval 0 a batch begins when the last has ended, and when a cap is worth a record" {
     printf 'batch.interval.ms = 0\ninput.topics = a\n' >job.conf
     printf -- '-1 500,500\n0 2000,0\n' >load
