@@ -6,11 +6,11 @@ function contains(line, message) {
   return message.split("...").every((piece) => (at = line.indexOf(piece.trim(), at)) >= 0);
 }
 
-// tools/site makes a heading of each row of messages.
+// tools/site makes a heading of each row of messages, and lists their pages in MESSAGE_PAGES.
 async function loadMessages() {
   const index = await (await fetch(new URL("search/search_index.json", __md_scope))).json();
   return index.docs
-    .filter((section) => /oncesink-(troubleshooting|recover)\..*#/.test(section.location))
+    .filter((section) => MESSAGE_PAGES.some((page) => section.location.startsWith(`${page}#`)))
     .flatMap((section) =>
       [...new DOMParser().parseFromString(section.title, "text/html").querySelectorAll("code")].map(
         (code) => ({ text: code.textContent, section })))

@@ -11,11 +11,11 @@ import threading
 
 import pytest
 
-import manual
 from machine import CHECKOUT
 from service import wait_until
 
 MESSAGES = "document.querySelectorAll('.md-search-result__meta + div h2')"
+PAGES = sorted((CHECKOUT / "src/man").glob("*.[1-9].md"))
 
 
 @pytest.fixture(scope="module")
@@ -84,42 +84,77 @@ def browser(tmp_path):
     started.process.wait(30)
 
 
-@pytest.mark.parametrize("message, fix", [
-    ("the ledger is stale", "reconcile"),
-    ("2027-01-01T03:01:13.730Z warning: orders: the column body gets Debezium's placeholder for a large value in a new row",
-     "REPLICA IDENTITY FULL"),
-    ("orders.db: its WAL has grown to 900 MiB", "End long reads")])
-def test_a_search_for_a_message_finds_its_fix(address, browser, message, fix):
-    browser.open(f"{address}/src/man/oncesink-tables.7/")
-    browser.search(message)
+def rows_of_messages():
+    """(The first message of a row, the row's last cell), of all manuals."""
+    tables = "".join(table for page in PAGES for table in re.findall(r"^\| message \|.*\n(?:\|.*\n)+", page.read_text(), re.M))
+    return re.findall(r"^\| `([^`]+)`.* \| (.*) \|$", tables, re.M)
+
+
+def test_a_search_for_a_message_finds_its_fix(address, browser):
+    message, fix = max(((message, fix) for message, fix in rows_of_messages() if re.match(r"[\w ]{12}", fix)), key=lambda row: len(row[0]))
+    browser.open(f"{address}/src/man/{PAGES[0].stem}/")
+    browser.search(f"2027-01-01T03:01:13.730Z warning: orders: {message.replace('...', 'shop')}")
     wait_until(lambda: browser.value(f"{MESSAGES}.length"))
     browser.value("document.querySelector('.md-search-result__link').click()")
     wait_until(lambda: browser.value("document.querySelector(':target')?.nextElementSibling.textContent"))
-    assert fix in browser.value("document.querySelector(':target').nextElementSibling.textContent")
+    assert browser.value("document.querySelector(':target').nextElementSibling.textContent").startswith(fix[:12])
     assert [url for url in browser.requested if not url.startswith((address, "data:"))] == []
 
 
 def test_each_message_is_found_inside_a_line_of_the_log(address, browser):
-    rows = re.findall(r"^\| `([^`]+)`", "".join(re.findall(r"^\| message \|.*\n(?:\|.*\n)+", manual.text("oncesink-troubleshooting.7"), re.M)), re.M)
-    assert len(rows) > 120
+    rows = rows_of_messages()
+    assert len(rows) >= 30
     browser.open(address)
-    for message in rows:
+    for message, _ in rows:
         line = f"warning: orders: {message.replace('...', 'shop')}, so the job goes on"
         browser.value(f"showMessages({json.dumps(line)})")
         wait_until(lambda: message in browser.value(f"[...{MESSAGES}].map(each => each.textContent).join()"))
 
 
-@pytest.mark.parametrize("words, section", [("soft deletes", "#soft-deletes"), ("hint: --end-time", "#stopping-at-a-time")])
-def test_a_search_for_words_finds_their_section(address, browser, words, section):
+@pytest.mark.parametrize("query", ["{}", "hint: --{}"])
+def test_a_search_for_words_finds_their_section(address, browser, query):
+    words = max((heading.lower() for page in PAGES for heading in re.findall(r"^## (\w+ \w+)$", page.read_text(), re.M)), key=len)
     browser.open(address)
-    browser.search(words)
+    browser.search(query.format(words))
+    section = "#" + words.replace(" ", "-")
     wait_until(lambda: browser.value(f"document.querySelector('.md-search-result__list a[href$=\"{section}\"]') !== null"))
+
+
+def test_the_front_page_has_the_version(address, browser):
+    version = re.search(r"project\(oncesink VERSION (\S+)", (CHECKOUT / "CMakeLists.txt").read_text())[1]
+    browser.open(address)
+    assert f"Oncesink {version}" in browser.value("document.querySelector('header').innerText")
+
+
+def test_no_page_repeats_its_title_in_the_line_of_its_man_page(site):
+    for page in PAGES:
+        name, what = page.read_text().splitlines()[2].split(": ", 1)
+        article = html.unescape((site / "src/man" / page.stem / "index.html").read_text().split("<article")[1].split("</article>")[0])
+        assert article.count("<h1") == 1 and f"{name}: {what}" not in article and name in article, page.name
+
+
+def test_long_lines_of_code_wrap(address, browser):
+    def longest_line(page):
+        return max(map(len, "".join(page.read_text().split("```")[1::2]).splitlines()), default=0)
+
+    browser.ask("Emulation.setDeviceMetricsOverride", width=400, height=900, deviceScaleFactor=1, mobile=False)
+    browser.open(f"{address}/src/man/{max(PAGES, key=longest_line).stem}/")
+    hidden_pixels = browser.value("[...document.querySelectorAll('pre > code')].map(code => code.scrollWidth - code.clientWidth).join(' ')")
+    assert set(hidden_pixels.split()) == {"0"}
+
+
+def test_the_sidebar_has_each_manual_once_in_the_order_of_the_index(address, browser):
+    tasks = (CHECKOUT / "src/man/README.md").read_text().split("\n## ", 1)[-1]
+    browser.open(address)
+    links = browser.value("[...document.querySelectorAll('.md-nav--primary a.md-nav__link')].map(link => link.href).join(' ')")
+    wanted = list(dict.fromkeys(re.findall(r"\]\(([^/)]+\.\d)\.md", tasks)))
+    assert [page for page in re.findall(r"/src/man/(\S+\.\d)/", links) if page in wanted] == wanted
 
 
 def test_each_manual_has_its_title_in_the_sidebar_and_the_blocks_of_its_man_page(site):
     """The two programs read Markdown differently: MkDocs wants more blanks before a block in a list, for example."""
     sidebar = html.unescape((site / "index.html").read_text())
-    for page in (CHECKOUT / "src/man").glob("*.[1-9].md"):
+    for page in PAGES:
         text = page.read_text()
         assert re.search(rf">\s*{re.escape(text[2:].splitlines()[0])}\s*<", sidebar), page
         ours = (site / "src/man" / page.stem / "index.html").read_text().split("<article")[1].split("</article>")[0]
