@@ -1,5 +1,5 @@
 -- Keeps one row for each change of each table. This is a second job beside the copy of
--- oncesink-debezium(7), and reads JSON with schemas. Run history-table.sql first; history.conf has
+-- oncesink-debezium(7). It reads JSON with schemas. Run history-table.sql first; history.conf has
 -- the job's settings.
 --
 -- `op` is r for a row of a snapshot, c for an insert, u for an update, d for a delete and t for a
