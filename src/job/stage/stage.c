@@ -71,6 +71,7 @@ bool stage_open(struct job *job, struct err *err)
         return false;
     }
     mem_keep_longer();
+    stage_size_first(job);
     job->planner.quiet_ms = ran_idle ? -1 : runtime->clock_began_ms;
     return stage_retry_open(job, err);
 }

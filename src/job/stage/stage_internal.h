@@ -91,6 +91,9 @@ int64_t stage_batch_bytes(const struct job *job);
 /* Before a batch is read. A large one needs the cache's memory to sort its records. */
 void stage_make_room(struct job *job);
 
+/* At the start, when no batch has shown how large its rows are. */
+void stage_size_first(struct job *job);
+
 /* The pipeline's run is committed: decides whether the next batch is a large one. */
 void stage_size_next(struct job *job);
 

@@ -11,7 +11,7 @@
  * saves only CPU time.
  *
  * Each batch decides the size of the next one. Nothing is stored: a start begins with the usual
- * size. */
+ * size, or with a third of that for PostgreSQL. */
 #include "job/stage/stage_internal.h"
 
 #include "base/clamp.h"
@@ -103,6 +103,19 @@ void stage_make_room(struct job *job)
     }
 }
 
+static bool job_sizes_by_rows(const struct job *job)
+{
+    const struct config *config = job->runtime.config;
+
+    return config->output_table != NULL && config->database != NULL &&
+           !config_row_is_set(config, "batch.max.bytes");
+}
+
+void stage_size_first(struct job *job)
+{
+    job->rows_surplus = job_sizes_by_rows(job) ? OUTBOX_BATCHES_MAX - 1 : 0;
+}
+
 void stage_size_next(struct job *job)
 {
     const struct config *config = job->runtime.config;
@@ -112,7 +125,7 @@ void stage_size_next(struct job *job)
                     !pipeline_sends(job->pipeline) &&
                     batch->sql.set_aside <= batch->sql.records / DEAD_LETTERS_PART;
 
-    if (config->output_table != NULL && !config_row_is_set(config, "batch.max.bytes")) {
+    if (job_sizes_by_rows(job) && job->active.records.count > 0) {
         const double surplus = (double)rows_size(&job->active.outbox.rows) /
                                    (double)(records_size(&job->active.records) + 1) -
                                USUAL_ROWS_PART;
