@@ -182,9 +182,10 @@ static bool refuse_circle(const struct delivery *delivery, struct err *err)
     const char *topic = batch->definition.inputs[range->input].topic;
 
     err_set(err, ERR_DECISION, 0,
-            "'%s'[%d] offset %" PRId64 " was made from a record of '%s' by another Oncesink "
-            "job (its records have %s in the header), and this job writes to '%s': the two "
-            "copy in a circle, without end. Stop one of them for good, then start the other%s",
+            "'%s'[%d] offset %" PRId64
+            " was made from a record of '%s' by another Oncesink job (its records have %s in the "
+            "header), and this job writes to '%s': the two jobs copy in a circle, without end. "
+            "Stop one job permanently, then start the other%s",
             topic, (int)range->partition, copying->messages[copying->at]->offset, output->topic,
             delivery->record.circle, output->topic,
             delivery->runtime->config->two_clusters

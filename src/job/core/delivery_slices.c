@@ -31,7 +31,7 @@ bool delivery_slice_open(struct delivery *delivery, struct err *err)
     if (producer_is_tainted(delivery->producer)) {
         return err_set(err, ERR_PRODUCER, 0,
                        "a request of the last transaction had no clean answer, and a late copy of "
-                       "it could act on the next");
+                       "that request could affect the next transaction");
     }
     delivery->slice_sent = delivery->sent;
     delivery->slice_ms = clock_now_ms(&delivery->runtime->clock);

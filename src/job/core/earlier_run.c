@@ -147,11 +147,11 @@ static void look_list_topics(struct look *look)
 static void look_warn(struct look *look, const char *topic, const char *why)
 {
     if (!look->has_warned) {
-        log_warning(
-            "the group has no mark, and '%s' %s: nothing tells whether this is the newest "
-            "ledger. If it isn't, all that was delivered since is duplicated. If the ledger is a "
-            "backup, stop the job, and see oncesink-recover(8), 'A lost or damaged ledger'",
-            topic, why);
+        log_warning("cannot find out whether this is the newest ledger: the consumer group has no "
+                    "offsets from this job, and '%s' %s. An older ledger duplicates all records "
+                    "that were delivered after it. If the ledger is a backup, stop the job, and "
+                    "see oncesink-recover(8), 'A lost or damaged ledger'",
+                    topic, why);
     }
     look->has_warned = true;
 }
@@ -170,7 +170,7 @@ static void look_add_partitions(struct look *look, const char *topic, const stru
 {
     if (info->partitions > 0 && info->rights_known && !info->may_read) {
         if (!look->is_named && !look->run->skips_tail) {
-            look_warn(look, topic, "may not be read");
+            look_warn(look, topic, "may not be read by the job's user");
         }
         return;
     }
@@ -368,17 +368,18 @@ static bool look_count_unknown(struct look *look, struct err *err)
         return true;
     }
     if (!look->is_new) {
-        return err_set(err, ERR_DECISION, 0,
-                       "group '%s' has no mark, and '%s' has records that this ledger doesn't "
-                       "know. Without headers (output.provenance), they may be a newer ledger's. "
-                       "Start with the newest ledger. If this is the one, confirm that: %s",
-                       config->group_id, topic, advice_command("reconcile").text);
+        return err_set(
+            err, ERR_DECISION, 0,
+            "group '%s' has no offsets from this job, and '%s' has records that this ledger "
+            "doesn't know. They have no headers (output.provenance), so a newer ledger may have "
+            "sent them. Start with the newest ledger. If this is the newest, confirm that: %s",
+            config->group_id, topic, advice_command("reconcile").text);
     }
     run->is_other_ledger = run->is_unproved = true;
     return err_set(err, ERR_DECISION, 0,
                    "the ledger is new, and '%s' has records. Without headers (output.provenance), "
-                   "they may be this job's. If the job has run before, use its ledger. If it is "
-                   "new, or that ledger is lost, confirm that it begins: %s",
+                   "they may be this job's. If the job has run before, use its ledger. If the job "
+                   "is new, or that ledger is lost, confirm a new start: %s",
                    topic, advice_command("restart-from-beginning").text);
 }
 
@@ -482,11 +483,12 @@ static bool look_at_empty_group(const struct look *look, struct err *err)
         return true;
     }
     run->is_other_ledger = run->is_unproved = true;
-    return err_set(err, ERR_DECISION, 0,
-                   "the ledger is new, but group '%s' was in use, and has lost its offsets. So the "
-                   "job may have run before its input was recreated. Only its ledger has those "
-                   "records: use that one, or a backup. To begin without them: %s",
-                   config->group_id, advice_command("restart-from-beginning").text);
+    return err_set(
+        err, ERR_DECISION, 0,
+        "the ledger is new, but group '%s' was in use, and has lost its offsets. So the job may "
+        "have run before its input was recreated. Only the earlier ledger has the old input's "
+        "records: use that ledger, or a backup. To begin without them: %s",
+        config->group_id, advice_command("restart-from-beginning").text);
 }
 
 bool earlier_run_check(struct earlier_run *run, struct err *err)

@@ -75,8 +75,8 @@ static bool recover_delivery(struct job *job, bool is_held, struct err *err)
     } else if (keeper->reads_outputs && (lacks_records || is_about_sequence(err))) {
         log_info("%s; replacing the producer", err->text);
     } else {
-        log_warning("%s; the outcome of what is on its way is unknown: replacing the producer and "
-                    "reading %s",
+        log_warning("%s; the records in flight may or may not have arrived: replacing the producer "
+                    "and reading %s to find out",
                     err->text, keeper->asks);
     }
     if (!delivery_await_disk(&job->delivery, true, err)) {
@@ -439,7 +439,8 @@ static bool conclude(struct job *job, bool ok, struct err *err)
         return true;
     }
     if (err->kind == ERR_FORCED && job->topics.keeper->shares_inputs) {
-        log_warning("%s; whoever has the partitions next goes on with them", err->text);
+        log_warning("%s; the next process that gets these input partitions continues the work",
+                    err->text);
     } else if (err->kind == ERR_FORCED && identity->settled == identity->batch) {
         log_warning("%s, between batches: everything is settled", err->text);
     } else if (err->kind == ERR_FORCED) {

@@ -49,11 +49,12 @@ static bool judge_fenced(struct recovery *recovery, struct err *err)
         return false;
     }
     if (!verdict_on_fencing(&recovery->fencings, clock_now_ms(&runtime->clock))) {
-        return err_set(err, ERR_DECISION, 0,
-                       "this producer was fenced for the fourth time within ten minutes, and the "
-                       "marks are ours: another process uses transactional.id '%s', or "
-                       "transactions take longer than transaction.timeout.ms",
-                       runtime->config->transactional_id);
+        return err_set(
+            err, ERR_DECISION, 0,
+            "this producer was fenced for the fourth time within ten minutes, and the group has no "
+            "offsets from another ledger: another process uses transactional.id '%s', or "
+            "transactions take longer than transaction.timeout.ms",
+            runtime->config->transactional_id);
     }
     return runtime_event(
         runtime, EVENT_PRODUCER, active->phase == PHASE_IDLE ? 0 : active->plan.number, err,
@@ -169,7 +170,7 @@ static bool renew_marks(struct recovery *recovery, struct err *err)
     if (!ok && err_action(err->kind) == ERR_REPLACE) {
         bool fenced = is_fenced(recovery);
 
-        log_warning("%s; the mark is written again with a new producer", err->text);
+        log_warning("%s; the job commits the group's offsets again with a new producer", err->text);
         delivery_producer_end(recovery->delivery, false); /* the next look finds none */
         return !fenced || judge_fenced(recovery, err);
     }

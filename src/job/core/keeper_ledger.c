@@ -327,12 +327,12 @@ bool recovery_ask_outputs(struct recovery *recovery, struct err *err)
     ok = output_scan_choose(&scan, false, err) && (!in_doubt || look_further_back(&scan, err)) &&
          output_scan_read(&scan, err);
     if (ok && in_doubt && scan.found + scan.earlier == 0) {
-        ok = err_set(
-            err, ERR_DECISION, 0,
-            "batch %" PRId64
-            " is in doubt, group '%s' carries no mark, and the outputs hold no record that says it "
-            "is of this job: whether the batch is there can't be told. " ADVICE_RESOLVE,
-            active->plan.number, recovery->runtime->config->group_id, ADVICE_RESOLVE_COMMANDS);
+        ok = err_set(err, ERR_DECISION, 0,
+                     "cannot find out whether batch %" PRId64
+                     " was delivered: group '%s' has no offsets from this job, and no output "
+                     "record has this job's header. " ADVICE_RESOLVE,
+                     active->plan.number, recovery->runtime->config->group_id,
+                     ADVICE_RESOLVE_COMMANDS);
     }
     if (ok) {
         after_look(&scan, false);

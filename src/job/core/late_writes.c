@@ -271,9 +271,9 @@ bool late_writes_check_headers(struct recovery *recovery, struct err *err)
     }
     /* A former leader may say so. A real loss is for R8, an output that lost records. */
     if (!ok && err->cause == RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE) {
-        log_warning(
-            "the check of headers waits for the next batch: %s. If no batch follows, run audit",
-            err->text);
+        log_warning("cannot check that output records keep their headers: %s. The job checks after "
+                    "the next batch. If no batch follows, run audit",
+                    err->text);
         return true;
     }
     recovery->headers_checked = ok ? definition->id : 0;

@@ -110,8 +110,8 @@ static bool tell_doubles(struct output_scan *scan, struct err *err)
                  "'%s'[%d]: %" PRId64 " records are there twice, again between offsets %" PRId64
                  " and %" PRId64,
                  span->topic, (int)span->partition, doubles->count, doubles->first, doubles->last);
-        log_warning("%s: a request arrived too late, or somebody copied them back; noted as an "
-                    "event, nothing else to do",
+        log_warning("%s: a produce request arrived too late, or somebody copied the records back. "
+                    "The job has recorded an event, and continues",
                     text);
         ok = ledger_doubled(runtime->ledger, &found, clock_wall_ms(&runtime->clock), text, err);
         *doubles = (struct output_doubles){0};
@@ -145,12 +145,12 @@ static bool found_staged(struct output_scan *scan, size_t span_index,
 
     if (provenance->topic[0] != '\0' || provenance->offset >= (int64_t)active->outbox.count ||
         active->outbox.items[provenance->offset].output != scan->outputs[span_index]) {
-        return err_set(
-            err, ERR_DECISION, 0,
-            "'%s'[%d] offset %" PRId64 " says that it is of batch %" PRId64
-            ", whose outbox has no such record: a copy of this ledger has run; how far: %s",
-            span->topic, (int)span->partition, message->offset, provenance->batch,
-            advice_command("reconcile").text);
+        return err_set(err, ERR_DECISION, 0,
+                       "'%s'[%d] offset %" PRId64 " has a header of batch %" PRId64
+                       ", but is not among that batch's output records in this ledger. So a copy "
+                       "of this ledger has run. To see how far the copy got: %s",
+                       span->topic, (int)span->partition, message->offset, provenance->batch,
+                       advice_command("reconcile").text);
     }
     note_delivered(scan, span_index, 0, provenance, message);
     return true;
@@ -173,9 +173,10 @@ static bool found_in_doubt(struct output_scan *scan, size_t span_index,
     }
     if (!range_of(&active->plan, provenance, &range)) {
         return err_set(err, ERR_DECISION, 0,
-                       "'%s'[%d] offset %" PRId64 " says that it is record '%s'[%d] offset %" PRId64
-                       " of batch %" PRId64
-                       ", which has no such record: a copy of this ledger has run; how far: %s",
+                       "'%s'[%d] offset %" PRId64 " was copied from '%s'[%d] offset %" PRId64
+                       " in batch %" PRId64
+                       ", but this ledger's batch has no such record. So a copy of this ledger has "
+                       "run. To see how far the copy got: %s",
                        span->topic, (int)span->partition, message->offset, provenance->topic,
                        (int)provenance->partition, provenance->offset, provenance->batch,
                        advice_command("reconcile").text);
@@ -340,11 +341,11 @@ bool output_scan_check_compaction(const struct output_scan *scan, struct err *er
             scan->seen[i].records == span->until - scan->seen[i].from) {
             continue;
         }
-        return err_set(err, ERR_DECISION, 0,
-                       "batch %" PRId64 " is in doubt, and output '%s'[%" PRId32
-                       "] was compacted since: what was delivered can't be told. " ADVICE_RESOLVE,
-                       recovery->active->plan.number, span->topic, span->partition,
-                       ADVICE_RESOLVE_COMMANDS);
+        return err_set(
+            err, ERR_DECISION, 0,
+            "cannot find out which records of the interrupted batch %" PRId64
+            " were delivered: output '%s'[%" PRId32 "] was compacted since. " ADVICE_RESOLVE,
+            recovery->active->plan.number, span->topic, span->partition, ADVICE_RESOLVE_COMMANDS);
     }
     return true;
 }
@@ -392,7 +393,7 @@ static bool wait_for_stable(struct output_scan *scan, struct listed_offset *item
         }
         if (!told) {
             log_warning("output '%s'[%d]: a transaction is open at offset %" PRId64
-                        "; waiting for its end, since what is ours may come after it; %s",
+                        "; waiting for its end, since this job's records may come after it; %s",
                         items[open].topic, (int)items[open].partition, items[open].offset,
                         config_tools_transaction(recovery->runtime->config, SIDE_OUTPUTS,
                                                  items[open].topic, items[open].partition,

@@ -22,8 +22,8 @@ static bool refuse_missing(const struct recovery *recovery, const struct output 
     int64_t of = definition_find_output(&batch->definition, output->topic); /* no error topics */
 
     return err_set(err, ERR_DECISION, 0,
-                   "output '%s'[%" PRId32 "] isn't there, but batch %" PRId64
-                   " in doubt goes to it: create it again, then start again: %s",
+                   "output '%s'[%" PRId32 "] isn't there, but the unfinished batch %" PRId64
+                   " writes to it: create it again, then start again: %s",
                    output->topic, output->partition, batch->number,
                    config_tools_partitions(recovery->runtime->config, SIDE_OUTPUTS, output->topic,
                                            info == NULL ? 0 : info->partitions,
@@ -50,10 +50,9 @@ static bool judge(const struct recovery *recovery, const struct output *output,
     case OUTPUT_LOG_START:
         return err_set(
             err, ERR_DECISION, 0,
-            "batch %" PRId64
-            " is in doubt, and its records can be in output '%s'[%d] from offset %" PRId64
-            " on, but the log begins at %" PRId64
-            ": what was delivered can't be told. " ADVICE_RESOLVE,
+            "cannot find out whether batch %" PRId64
+            " was delivered: its records would be in output '%s'[%d] from offset %" PRId64
+            " on, but the log begins at %" PRId64 " now. " ADVICE_RESOLVE,
             batch, output->topic, (int)output->partition, found->place, found->log_start,
             ADVICE_RESOLVE_COMMANDS);
     case OUTPUT_MISSING:

@@ -75,10 +75,10 @@ static bool refuse_same_line(const struct runtime *runtime, struct err *err)
     char *word = text_shell_word(setting);
 
     err_set(err, ERR_DECISION, 0,
-            "group '%s' carries the mark of another ledger than this %s. If the same line runs "
+            "group '%s' has offsets from another ledger than this %s. If the same command runs "
             "elsewhere, add -X %s to yours from now on%s%s",
             group, runtime->config->ledger_path, word,
-            is_new ? ". If the file was deleted, run this, and then your line again: " : "",
+            is_new ? ". If the file was deleted, run this, and then your command again: " : "",
             is_new ? advice_command("restart-from-beginning --yes").text : "");
     free(word);
     free(setting);
@@ -99,8 +99,8 @@ static bool refuse_newer(const struct runtime *runtime, bool is_ahead, const cha
     }
     return err_set(err, ERR_DECISION, 0,
                    "a copy of this ledger has run: %s batch %" PRId64
-                   ", written by start %s, which this ledger doesn't know: keep one of the two, "
-                   "and let it learn of the other: %s",
+                   ", written by run %s, which this ledger doesn't know. Keep only one of the two "
+                   "ledgers, and bring it up to date: %s",
                    where, batch, incarnation, advice_command("reconcile").text);
 }
 
@@ -114,16 +114,16 @@ bool ownership_refuse(const struct runtime *runtime, enum mark_verdict verdict,
     if (verdict != MARK_OTHER_LEDGER) {
         char where[ERR_TEXT_MAX];
 
-        snprintf(where, sizeof(where), "group '%s' carries its mark of", group);
+        snprintf(where, sizeof(where), "group '%s' has the offsets of", group);
         return refuse_newer(runtime, verdict == MARK_AHEAD, where, mark->batch, mark->incarnation,
                             err);
     }
     if (mark->hold != MARK_ALONE) {
-        return err_set(err, ERR_DECISION, 0,
-                       "several processes share this job (group '%s' carries the mark of ledger "
-                       "%s): set group.share = true here, too. How one goes on alone: "
-                       "oncesink-availability(7)",
-                       group, mark->uuid);
+        return err_set(
+            err, ERR_DECISION, 0,
+            "several processes share this job (group '%s' has offsets from ledger %s): set "
+            "group.share = true here, too. To run one process alone, see oncesink-availability(7)",
+            group, mark->uuid);
     }
     has_tables = ownership_has_tables(config);
     if (runtime->ledger == NULL) {
@@ -135,7 +135,7 @@ bool ownership_refuse(const struct runtime *runtime, enum mark_verdict verdict,
         return refuse_same_line(runtime, err);
     }
     return err_set(err, ERR_DECISION, 0,
-                   "group '%s' carries the mark of another ledger (%s, batch %" PRId64
+                   "group '%s' has offsets from another ledger (%s, batch %" PRId64
                    "; ours is %s%s): %s %s",
                    group, mark->uuid, mark->batch, runtime->identity->uuid,
                    runtime->identity->settled == 0 ? ", which is new" : "",
@@ -166,8 +166,8 @@ bool ownership_refuse_record(const struct runtime *runtime, enum found found,
 
 bool ownership_note_foreign(struct recovery *recovery, struct err *err)
 {
-    log_warning("the offsets of group '%s' were set by someone else; the ledger wins, and they are "
-                "written again with the next mark",
+    log_warning("the offsets of group '%s' were set by someone else; the job continues from the "
+                "offsets in its ledger, and overwrites the group's offsets at its next commit",
                 recovery->runtime->config->group_id);
     return runtime_event(recovery->runtime, EVENT_MARK, 0, err,
                          "the offsets of group '%s' were set by someone else",

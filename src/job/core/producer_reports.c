@@ -169,9 +169,10 @@ void producer_count_delivered(struct producer *producer, size_t output, int64_t 
     /* R8, an output that lost records: the outputs know it now, and the job stores it and stops. */
     producer->unknown++;
     producer->broken = true;
-    err_set(&producer->trouble, ERR_DECISION, 0,
-            "output '%s'[%d] has lost records: the next one came to stand at offset %" PRId64,
-            to->topic, (int)to->partition, offset);
+    err_set(
+        &producer->trouble, ERR_DECISION, 0,
+        "output '%s'[%d] has lost records: the broker stored the next record at offset %" PRId64,
+        to->topic, (int)to->partition, offset);
 }
 
 /* The usual outcome is the last: delivered. The first three leave the producer broken. */

@@ -183,16 +183,15 @@ static bool resume_check(const struct resume *resume, struct err *err)
     case TAKEOVER_COPY:
         return ownership_refuse(resume->recovery->runtime, MARK_COPY, &found->text, err);
     case TAKEOVER_MOVED:
-        return err_set(
-            err, ERR_DECISION, 0,
-            "the offset of group '%s' at '%s'[%d] is %" PRId64
-            " (%s), but the ledger expects between %" PRId64 " and %" PRId64
-            ": somebody moved it, and in transactional mode the group decides. If a skip or "
-            "rewind was interrupted, repeat it; else, to see "
-            "both sides and fix it: %s",
-            config->group_id, found->topic, (int)found->partition, found->offset,
-            found->ours ? "with a mark of this job" : "without a mark of this job", place->from,
-            place->until, advice_command("reconcile").text);
+        return err_set(err, ERR_DECISION, 0,
+                       "the offset of group '%s' at '%s'[%d] is %" PRId64
+                       " (%s), but the ledger expects between %" PRId64 " and %" PRId64
+                       ": somebody moved it, and in transactional mode the job reads from the "
+                       "group's offsets. If a skip or rewind was interrupted, repeat it. Otherwise "
+                       "compare and fix the offsets: %s",
+                       config->group_id, found->topic, (int)found->partition, found->offset,
+                       found->ours ? "committed by this job" : "not committed by this job",
+                       place->from, place->until, advice_command("reconcile").text);
     }
     return false;
 }
@@ -261,8 +260,9 @@ static bool note_absent(struct recovery *recovery, struct err *err)
     if (runtime->identity->batch == 0) {
         return true; /* a new ledger */
     }
-    log_warning("group '%s' carries no mark of a transaction (expired, reset, written over by a "
-                "consumer, or the input was recreated): asking the outputs",
+    log_warning("group '%s' has no offsets from this job's transactions (they expired, were reset "
+                "or overwritten by a consumer, or the input was recreated). The job reads the "
+                "output topics to find out what was delivered",
                 runtime->config->group_id);
     return runtime_event(runtime, EVENT_MARK, 0, err, "group '%s' carries no mark",
                          runtime->config->group_id);

@@ -57,7 +57,7 @@ static bool check_batch(const struct job *job, struct err *err)
 
         if (there < output->partitions) {
             return err_set(err, ERR_DECISION, 0,
-                           "batch %" PRId64 " is in doubt and goes to output '%s' with %" PRId32
+                           "the unfinished batch %" PRId64 " writes to output '%s' with %" PRId32
                            " partitions, but there are %" PRId32
                            " now. Create them, then start again: %s",
                            batch->number, output->topic, output->partitions, there,

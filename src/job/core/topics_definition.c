@@ -57,7 +57,7 @@ static bool definition_leaves_out(const struct topics *topics, const char *topic
 static bool definition_refuse_input(const struct topics *topics, const char *topic, struct err *err)
 {
     err_set(err, ERR_DECISION, 0,
-            "the input topic '%s' isn't there: mend the name in input.topics, or create it (%s)",
+            "the input topic '%s' isn't there: fix the name in input.topics, or create it (%s)",
             topic,
             config_tools_partitions(topics->config, SIDE_INPUTS, topic, 0,
                                     (int32_t)ledger_inputs_count(&topics->inputs, topic))

@@ -308,12 +308,12 @@ static bool definition_refuse_replaced(const char *ours, const char *current, st
             strbuf_list(&names, ", ", "%s", CONFIG_ROWS[i].name);
         }
     }
-    err_set(err, ERR_SETTINGS, JOB_DEFINITION_REPLACED,
-            "this process is no standby, and won't run the job, which has gone on with another %s. "
-            "Copy the settings "
-            "and files of the machine that ran the job last, and restart this process. To roll "
-            "the job back to this machine's instead, set: job.revision = after-%.8s",
-            strbuf_text(&names), definition_name(definition_hash(current)).text);
+    err_set(
+        err, ERR_SETTINGS, JOB_DEFINITION_REPLACED,
+        "this process is no standby, and won't run the job: the job last ran with a different %s. "
+        "Copy the settings and files of the machine that ran the job last, and restart this "
+        "process. To roll the job back to this machine's settings, set: job.revision = after-%.8s",
+        strbuf_text(&names), definition_name(definition_hash(current)).text);
     buffer_deinit(&names);
     return false;
 }

@@ -36,9 +36,10 @@ enum {
 
 bool topic_refuse_lost(const struct ledger_topic *it, const char *what, struct err *err)
 {
-    return err_set(err, ERR_RESTART, 0,
-                   "ledger.topic '%s' %s; the next start on this machine fills it again", it->name,
-                   what);
+    return err_set(
+        err, ERR_RESTART, 0,
+        "ledger.topic '%s' %s; the next start on this machine fills it again from the local ledger",
+        it->name, what);
 }
 
 /* A topic that has lost its end may show an earlier owner. But its head is older than ours then. */

@@ -87,7 +87,7 @@ static bool standby_refuse_running(const struct ledger_topic *it, struct err *er
 {
     return err_set(err, ERR_LOCKED, 0,
                    "another process runs the job, here or on another machine: it is in the group "
-                   "'%s'. Stop it, and the standbys first",
+                   "'%s'. Stop the standbys first, and then that process",
                    it->name);
 }
 

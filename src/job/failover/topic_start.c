@@ -30,9 +30,10 @@ static bool start_refuse_conflict(const struct ledger_topic *it, const char *pat
     char *away = ledger_file_advise_away(path);
 
     err_set(err, ERR_DECISION, 0,
-            "ledger %s (%.12s, batch %" PRId64 ") has commits that ledger.topic '%s' (%.12s, batch "
-            "%" PRId64 ") lacks, and doesn't continue it. To go on with the file, name a topic "
-            "that isn't there yet. To go on with the topic, move the file away: %s",
+            "ledger %s (%.12s, batch %" PRId64
+            ") has commits that ledger.topic '%s' (%.12s, batch %" PRId64
+            ") lacks: the two have diverged. To use the file, set ledger.topic to a topic that "
+            "doesn't exist yet. To use the topic, move the file away: %s",
             path, local->uuid, local->batch, it->name, head->uuid, head->batch, away);
     free(away);
     return false;
@@ -63,11 +64,10 @@ bool topic_judge(struct ledger_topic *it, const char *path, const struct ledger_
                        "topic of its own",
                        it->name, head->job, job);
     case HEAD_NO_LEDGER:
-        return err_set(
-            err, ERR_LEDGER, 0,
-            "ledger %s is damaged, and ledger.topic '%s' has none. Move it away; then see "
-            "oncesink-recover(8), 'A lost or damaged ledger'",
-            path, it->name);
+        return err_set(err, ERR_LEDGER, 0,
+                       "ledger %s is damaged, and ledger.topic '%s' has no copy. Move the file "
+                       "away; then see oncesink-recover(8), 'A lost or damaged ledger'",
+                       path, it->name);
     case HEAD_CONFLICT:
         return start_refuse_conflict(it, path, head, local_out, err);
     }
@@ -76,13 +76,12 @@ bool topic_judge(struct ledger_topic *it, const char *path, const struct ledger_
 
 bool topic_refuse_damage(const struct ledger_topic *it, struct err *err)
 {
-    return err_set(
-        err, ERR_DECISION, 0,
-        "ledger.topic '%s' has lost records, or has damaged ones, so the ledger can't be "
-        "restored. Start the job on the machine that ran it last: that mends the topic. "
-        "If that disk is lost, name a topic that isn't there yet, and see "
-        "oncesink-recover(8), 'A lost or damaged ledger'",
-        it->name);
+    return err_set(err, ERR_DECISION, 0,
+                   "ledger.topic '%s' has lost records, or has damaged ones, so the ledger can't "
+                   "be restored. Start the job on the machine that ran it last: that repairs the "
+                   "topic. If that disk is lost, set ledger.topic to a new name, and see "
+                   "oncesink-recover(8), 'A lost or damaged ledger'",
+                   it->name);
 }
 
 /* ---- before the fence ---- */
@@ -223,8 +222,10 @@ static void start_tell(const struct ledger_topic *it, const struct local_ledger 
                    it->name, head->batch, (int64_t)head->pages * head->page_size / 1024, took_ms);
     } else if (strcmp(local->topic, it->name_and_id) == 0 &&
                local->acknowledged > head->timeline.commits) {
-        log_warning("ledger.topic '%s' lacks commits that it has had; this ledger fills it again",
-                    it->name);
+        log_warning(
+            "ledger.topic '%s' lacks commits of the ledger that the brokers had acknowledged. The "
+            "job writes the local ledger file to the topic again, and continues",
+            it->name);
     }
     if (topic_known(it)->replicas == 1) {
         log_warning("ledger.topic '%s' has one replica: if that broker's disk is lost, only this "
@@ -298,8 +299,8 @@ bool ledger_topic_name_first(const struct config *config, struct err *err)
             log_notice("the job begins with this ledger; other machines wait until it starts here");
         }
     } else if (ok && look.restores) {
-        log_warning("ledger.topic '%s' has a ledger already, and the next start replaces this one "
-                    "with it. To edit that ledger, see oncesink-availability(7)",
+        log_warning("ledger.topic '%s' has a ledger already, and the next start replaces the local "
+                    "ledger file with it. To edit the topic's ledger, see oncesink-availability(7)",
                     it->name);
     }
     ledger_topic_close(it);

@@ -326,7 +326,8 @@ void create_partitions(struct topics *topics)
                  create_await(topics, name, from->partitions, &err);
         }
         if (!ok) {
-            log_warning("%s; records of its input's new partitions go to those that it has",
+            log_warning("%s; until the output topic has more partitions, the job writes the "
+                        "records of the new input partitions to the existing output partitions",
                         err.text);
         }
         free(name);

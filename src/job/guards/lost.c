@@ -16,11 +16,10 @@
 
 void lost_warn_of_compaction(const char *output)
 {
-    log_warning(
-        "output '%s' is compacted, and has records of several input partitions: it may lose "
-        "some of a batch in doubt, and a recovery would then stop. Turn the output's compaction "
-        "off",
-        output);
+    log_warning("output '%s' is compacted, and has records of several input partitions: compaction "
+                "may remove records that the job must read back after a crash, and the job would "
+                "then stop. Turn the output's compaction off",
+                output);
 }
 
 /* R8, an output that lost records: what an output may lose while a batch is in doubt. Relayed
@@ -45,13 +44,12 @@ void lost_warn(const struct topics *topics)
         }
         if (from != NULL && from->configured && to->retention_ms >= 0 &&
             (from->retention_ms < 0 || from->retention_ms > to->retention_ms)) {
-            log_warning(
-                "output '%s' keeps records for %" PRId64 " ms, less than its input '%s' "
-                "(%" PRId64
-                " ms, -1 = for ever): records with old timestamps may be deleted there while "
-                "a batch is in doubt, and a recovery would then stop. Raise the output's "
-                "retention.ms",
-                to->topic, to->retention_ms, from->topic, from->retention_ms);
+            log_warning("output '%s' keeps records for %" PRId64
+                        " ms, less than its input '%s' (%" PRId64
+                        " ms, -1 = for ever): records with old timestamps may be deleted there "
+                        "before the job reads them back after a crash, and the job would then "
+                        "stop. Raise the output's retention.ms",
+                        to->topic, to->retention_ms, from->topic, from->retention_ms);
         }
     }
 }
@@ -278,7 +276,7 @@ static bool refuse_if_empty(const struct lost_outputs *outputs, const struct led
             ok = lost_refuse(outputs->topics, &output, 0, err);
         } else if (is_first) {
             log_warning("output '%s' was recreated, and may have lost records of batch %" PRId64
-                        ". When the job has gone on, check it: %s",
+                        ". When the job has continued, check the output: %s",
                         output.topic, active->plan.number, advice_command("audit").text);
         }
     }

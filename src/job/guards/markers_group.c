@@ -142,11 +142,12 @@ static bool refuse_untold(const struct config *config, const struct listed_offse
 {
     return err_set(
         err, ERR_DECISION, 0,
-        "output '%s'[%" PRId32 "] has a transaction at offset %" PRId64 " that doesn't end, and no "
-        "header tells whose it is. If it is another program's, start the job when it has ended. "
-        "Otherwise it hangs, and its records may be committed: save them with a read_uncommitted "
-        "consumer, abort it, and start the job. When the job has caught up, produce those that "
-        "read_committed consumers still lack. To abort it: %s",
+        "output '%s'[%" PRId32 "] has a transaction at offset %" PRId64
+        " that doesn't end, and no header shows which producer began it. If it is another "
+        "program's, start the job when it has ended. Otherwise it hangs, and its records may be "
+        "committed: save them with a read_uncommitted consumer, abort it, and start the job. When "
+        "the job has caught up, produce those that read_committed consumers still lack. To abort "
+        "it: %s",
         stable->topic, stable->partition, stable->offset,
         config_tools_abort(config, SIDE_OUTPUTS, stable->topic, stable->partition, stable->offset)
             .text);
@@ -172,7 +173,7 @@ bool markers_group_outwait(const struct markers_group *group, const struct ledge
         }
         err_set(err, ERR_TEMPORARY, 0,
                 "output '%s'[%" PRId32 "]: nothing is sent until the transaction at offset %" PRId64
-                " has ended, since no header tells whose it is",
+                " has ended, since no header shows which producer began it",
                 stable.topic, stable.partition, stable.offset);
         if (!wait_pause(&wait, MARKERS_PAUSE_MS, err)) {
             return false;

@@ -287,8 +287,8 @@ static bool search_judge_writer(struct pattern_search *search, const char *topic
             return search_judge_foreign(search, topic, err);
         }
         search_pause(search, topic,
-                     "it has a name like an output's, and without headers (output.provenance) "
-                     "nothing tells whether the job wrote it" NAME_IT);
+                     "it has a name like an output's, and without headers (output.provenance) the "
+                     "job cannot find out whether it wrote that topic" NAME_IT);
         break;
     }
     return true;

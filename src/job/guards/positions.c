@@ -48,9 +48,9 @@ bool positions_check_topics(const struct topics *topics, struct err *err)
         }
         if (input->configured && input->compacted) {
             err_set(err, ERR_DECISION, 0,
-                    "output.provenance=positions can't go with the input '%s', which is compacted: "
-                    "records that are counted after a crash may be gone. Set output.provenance = "
-                    "headers",
+                    "output.provenance=positions can't be used with the input '%s', which is "
+                    "compacted: after a crash the job counts input records, and compaction may "
+                    "have removed some. Set output.provenance = headers",
                     input->topic);
             return err_about(err, input->topic);
         }
@@ -72,10 +72,11 @@ bool positions_check_end(const struct topics *topics, const struct output *outpu
     return !is_exact ||
            err_set(err, ERR_DECISION, 0,
                    "output '%s'[%" PRId32 "] has records from offset %" PRId64
-                   " on that this ledger doesn't know: it is an old copy, or somebody else writes "
-                   "there, which output.provenance=positions doesn't allow. If there is a newer "
-                   "ledger, start with that one. If not, set output.provenance = headers, or none "
-                   "with delivery.mode = transactional: then others may write there",
+                   " on that this ledger doesn't know: the ledger is an old copy, or somebody else "
+                   "writes there, which output.provenance=positions doesn't allow. If there is a "
+                   "newer ledger, start with that one. Otherwise, to allow other producers, set "
+                   "output.provenance = headers, or set both output.provenance = none and "
+                   "delivery.mode = transactional",
                    output->topic, output->partition, output->place);
 }
 
@@ -131,10 +132,10 @@ static bool refuse_count(const struct topics *topics, const struct output *outpu
     return err_set(
         err, ERR_DECISION, 0,
         "output '%s'[%" PRId32 "] has records below offset %" PRId64
-        " that aren't those of batch %" PRId64
-        ", which is in doubt: this ledger is an old copy, a request came late, or somebody else "
-        "writes there, which output.provenance=positions doesn't allow. If there is a newer "
-        "ledger, start with that one. If not, end the other writer, and decide: %s",
+        " that aren't those of the interrupted batch %" PRId64
+        ": this ledger is an old copy, a request came late, or somebody else writes there, which "
+        "output.provenance=positions doesn't allow. If there is a newer ledger, start with that "
+        "one. If not, stop the other producer, and say whether the batch arrived: %s",
         output->topic, output->partition, output->there, topics->active->plan.number,
         advice_command("resolve --output %s[%" PRId32 "] --assume delivered|missing", output->topic,
                        output->partition)
@@ -175,8 +176,8 @@ bool positions_check_gaps(struct topics *topics, struct err *err)
             ok = err_set(err, ERR_DECISION, 0,
                          "output '%s'[%" PRId32 "] has other records beside those of batch %" PRId64
                          ": somebody else writes there, which output.provenance=positions doesn't "
-                         "allow, or a late request has brought some of the batch twice. The batch "
-                         "is whole. End the other writer, then start again",
+                         "allow, or a late request has brought some of the batch twice. The whole "
+                         "batch was delivered. Stop the other producer, then start again",
                          output->topic, output->partition, topics->active->plan.number);
         }
     }

@@ -174,7 +174,7 @@ static bool probe(struct source *source, struct source_reading *reading, struct 
         return true;
     }
     log_warning("input %s[%" PRId32 "]: nothing came from offset %" PRId64
-                " on though there is something; fetching again",
+                " on although the partition has more records; fetching again",
                 partition->topic, partition->partition, partition->seen);
     return fetch_again(source, partition, err);
 }

@@ -141,7 +141,9 @@ bool slow_fetch_second_begin(struct source *source, const size_t *indexes, size_
     assert(count > 0 && source->slow.replaced_count < SLOW_REPLACED_MAX);
     source->slow.moved_ms = clock_monotonic_ms();
     if ((is_fresh || source->consumer_count == 1) && !source_consumer_add(source, &trouble)) {
-        log_warning("no fresh consumer: %s; going on with the one there is", trouble.text);
+        log_warning("cannot create a fresh consumer for a slow fetch: %s; the job continues with "
+                    "its current consumer",
+                    trouble.text);
         return true;
     }
     last = source->consumers[source->consumer_count - 1];

@@ -29,13 +29,14 @@ static void warn_of_first_batch(const struct planner *planner)
         return;
     }
     if (!plan_has_caps(config)) {
-        log_warning("the first batch of this new ledger takes all there is%s: back-pressure has no "
-                    "rate before two batches are settled; backpressure.initial.rate limits them",
-                    most);
+        log_warning(
+            "the first batch of this new ledger takes all available records%s: back-pressure needs "
+            "two batches to measure a rate. To limit those batches, set backpressure.initial.rate",
+            most);
     } else if (!config->first_batch_capped) {
-        log_warning("the first batch of this new ledger takes all there is%s, whatever "
-                    "rate.max.per.partition says (rate.first.batch = unlimited); "
-                    "rate.first.batch = capped or backpressure.initial.rate limits it",
+        log_warning("the first batch of this new ledger takes all available records%s, whatever "
+                    "rate.max.per.partition says (rate.first.batch = unlimited). To limit that "
+                    "batch, set rate.first.batch = capped or backpressure.initial.rate",
                     most);
     }
 }
@@ -83,11 +84,11 @@ static void warn_of_uncapped(const struct planner *planner)
     }
     if (count > 0 && plan_has_caps(config)) {
         log_warning("rate.max.per.partition leaves %" PRId64 " partitions out ('%s'[%" PRId32
-                    "] for one): beside those that have a cap "
-                    "they give rate.min.per.partition = %" PRId64
-                    " records a batch%s; *=N gives them a cap, and *=0 none",
+                    "] for example). In a batch with capped partitions, the job reads only "
+                    "rate.min.per.partition = %" PRId64
+                    " records from each%s. Add *=N to give them a cap, or *=0 for no limit",
                     count, topic, partition, config->rate_min_per_partition,
-                    config->backpressure ? " while there is no rate" : "");
+                    config->backpressure ? " until back-pressure has a rate" : "");
     }
 }
 
@@ -227,8 +228,8 @@ void rates_count(const struct planner *planner, struct ledger_settlement *settle
     before_ms = estimate->time_ms;
     (void)rate_estimate_add(estimate, &settings, &batch);
     if (!rate_estimate_is_sound(estimate)) {
-        log_warning("the rate is no number any more with these backpressure.pid settings; the "
-                    "estimator starts over");
+        log_warning("the backpressure.pid settings have made the estimated rate invalid, so the "
+                    "estimator starts over. If this repeats, check those settings");
         rate_estimate_init(estimate);
         return;
     }

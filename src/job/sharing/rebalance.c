@@ -308,8 +308,9 @@ static bool group_check(struct job *job, struct err *err)
     }
     job->members.taken = survey.taken;
     if (survey.strangers[0] != '\0') {
-        log_warning("%s: no process of this job, but in its group '%s'. Nobody copies the %zu "
-                    "input partitions that it has. End it, or give it another group.id",
+        log_warning("consumer %s has joined the job's group '%s', but is not part of the job. "
+                    "Nobody copies the %zu input partitions that it has. Stop that consumer, or "
+                    "give it another group.id",
                     survey.strangers, job->runtime.config->group_id, survey.taken);
     }
     if (survey.orphans == 0) {
@@ -381,7 +382,8 @@ void members_release(struct job *job)
     }
     if (!takeover_member_release(&job->recovery, partitions, assignment->count, &rejoined,
                                  &trouble)) {
-        log_warning("no goodbye to the group: %s", trouble.text);
+        log_warning("this process could not hand its partitions back to the group cleanly: %s",
+                    trouble.text);
     }
     free(partitions);
 }

@@ -91,7 +91,7 @@ static bool refuse_idempotent(const struct recovery *recovery, const struct grou
 
     return err_set(
         err, ERR_DECISION, 0,
-        "group '%s' carries the mark of a process with delivery.mode = idempotent (ledger %.12s). "
+        "group '%s' has offsets from a process with delivery.mode = idempotent (ledger %.12s). "
         "Before the job can be shared again, run it once alone with that ledger: %s",
         config->group_id, item->text.uuid,
         advice_command("--until-end --set group.share=false --set delivery.mode=transactional%s%s",

@@ -202,10 +202,10 @@ static bool unmarked_refuse(const struct unmarked *unmarked, const struct ledger
         return err_set(
             err, ERR_DECISION, 0,
             "group '%s' has no offset for '%s'[%" PRId32 "] any more. The job was at %" PRId64
-            " or further, and the outputs can't tell where. Kafka forgets the offsets of a group "
-            "that has had no member for offsets.retention.minutes. Stop all processes of the job, "
-            "and set the offsets to where it was (kafka-consumer-groups --reset-offsets): else "
-            "records come twice. Then: %s",
+            " or further, and the outputs don't show the exact offset. Kafka forgets the offsets "
+            "of a group that has had no member for offsets.retention.minutes. Stop all processes "
+            "of the job, and set the offsets to where it was (kafka-consumer-groups "
+            "--reset-offsets): else records come twice. Then: %s",
             config->group_id, input->topic, input->partition, input->next_offset,
             advice_command("reconcile --yes").text);
     }
@@ -213,12 +213,11 @@ static bool unmarked_refuse(const struct unmarked *unmarked, const struct ledger
         return err_set(
             err, ERR_DECISION, 0,
             "group '%s' has no offset for '%s'[%" PRId32
-            "], and the outputs can't tell whether the job has read it. Kafka forgets the offsets "
+            "], and the outputs don't show whether the job has read it. Kafka forgets the offsets "
             "of a group that has had no member for offsets.retention.minutes. Stop all processes "
-            "of the job. If the topic was deleted and recreated: %s. Otherwise, if the job has "
-            "run before, set the offsets to where it was "
-            "(kafka-consumer-groups --reset-offsets): else records come twice. Then, or if this is "
-            "its first start: %s",
+            "of the job. If the topic was deleted and recreated: %s. Otherwise, if the job has run "
+            "before, set the offsets to where it was (kafka-consumer-groups --reset-offsets): else "
+            "records come twice. Then, or if this is its first start: %s",
             config->group_id, input->topic, input->partition,
             advice_command("forget --input %s", input->topic).text,
             advice_command("reconcile --yes").text);
@@ -226,9 +225,10 @@ static bool unmarked_refuse(const struct unmarked *unmarked, const struct ledger
     return err_set(
         err, ERR_DECISION, 0,
         "group '%s' has no offset for '%s'[%" PRId32
-        "] any more, and the outputs' last records don't tell how far it was copied. Kafka forgets "
+        "] any more, and the outputs' last records don't show how far it was copied. Kafka forgets "
         "the offsets of a group that has had no member for offsets.retention.minutes. Stop all "
-        "processes of the job. To look through the whole outputs: %s. If they can't tell, set the "
+        "processes of the job. To look through the whole outputs: %s. If they don't show it, set "
+        "the "
         "offset yourself (kafka-consumer-groups --reset-offsets), then: %s",
         config->group_id, input->topic, input->partition,
         advice_command("reconcile --to-last-copied --yes").text,

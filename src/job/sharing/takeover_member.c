@@ -203,10 +203,10 @@ static bool takeover_check_topics(struct takeover_run *run, struct err *err)
         topics_marks_take(topics, &item->text.topics);
         if (item->text.topics.input_id[0] != '\0' &&
             takeover_judge_input(run, i) == MARK_TOPIC_UNTOLD) {
-            return err_set(
-                err, ERR_TEMPORARY, 0,
-                "no broker has told the id of input '%s', which proves the group's offset",
-                item->topic);
+            return err_set(err, ERR_TEMPORARY, 0,
+                           "no broker has returned the topic id of input '%s', so the job cannot "
+                           "check that the group's offset belongs to this topic",
+                           item->topic);
         }
         if (takeover_judge_input(run, i) != MARK_TOPIC_OTHER) {
             continue;

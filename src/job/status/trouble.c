@@ -205,8 +205,8 @@ void trouble_log(struct job *job)
     }
     if (!still->slowness_told && is_slow(job)) { /* once: a slow network stays slow */
         still->slowness_told = true;
-        log_warning("the outputs take records slowly, because of the line to the brokers or of the "
-                    "brokers themselves; the job goes on at their pace. With "
-                    "producer.compression.type = zstd there is less to send");
+        log_warning(
+            "the outputs take records slowly, because the network or the brokers are slow; the job "
+            "goes on at their pace. With producer.compression.type = zstd there is less to send");
     }
 }
