@@ -17,7 +17,7 @@ advise() {
     head -c 100000 /dev/zero | dd of=orders.db bs=4096 seek=1 conv=notrunc status=none
     run oncesinkd "$@" job.conf
     [ "$status" -eq 65 ]
-    advice=${output##*when the file is moved away: }
+    advice=${output##*move the file away, then run: }
 }
 
 paste_elsewhere() { run bash -c "cd .. && $advice"; }
@@ -41,7 +41,7 @@ paste_elsewhere() { run bash -c "cd .. && $advice"; }
         -X 'source.database=postgresql://u@127.0.0.1:1/s?password=hush' -X 'kafka.source.database.password=${env:PWD}hush' \
         -X 'output.database.password=${file:password}' -X producer.ssl.key.password=hush
     [[ $output != *hush* && $output == *'password=${file:password}'* ]]
-    advice=${output##*in its place: }
+    advice=${output##*with a backup, then run: }
     paste_elsewhere
     [[ $output == *"has no variable 'ONCESINK_OUTPUT_DATABASE'"* ]]
 }

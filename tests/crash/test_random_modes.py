@@ -268,9 +268,10 @@ class Copies(Life):
             self.owner = service
 
     def ways_out(self):
-        return {"mend the name in input.topics": lambda service, message: None,     # the next start has other names
+        return {"fix the name in input.topics": lambda service, message: None,     # the next start has other names
+                "To run one process alone": lambda service, message: self.one_takes_all(service),
                 "How one goes on alone": lambda service, message: self.one_takes_all(service),
-                "create it again with as many partitions": self.create_again,
+                "create it again with the same number of partitions": self.create_again,
                 "use that ledger": self.use_that_ledger,
                 "run it once alone with that ledger": self.finish_alone}
 

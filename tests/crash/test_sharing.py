@@ -364,8 +364,8 @@ def test_a_consumer_of_somebody_else_is_named_and_what_it_leaves_is_read(new_mem
     members.await_output()
     joining = {"group": members.name, "topics": list(members.inputs)}
     stranger = topics.begin("join_group", **joining)
-    members[0].await_log(r"(?s)'consumer-.* at 127.0.0.1: no process of this job.* the 2 input partitions"
-                         "(.*no process of this job){2}", 60 * SLOWNESS)
+    members[0].await_log(r"(?s)'consumer-.* at 127.0.0.1 has joined .* not part of the job.* the 2 input partitions"
+                         "(.*not part of the job){2}", 60 * SLOWNESS)
     await_told(members[0], "have 2 input partitions", ready=True)
     assert recover("status", members[0].file).text.count("a stranger   127.0.0.1") == 2
     stranger.stop()

@@ -474,7 +474,7 @@ def test_a_consumer_that_commits_to_the_group_is_noticed_at_the_next_start(new_j
     job.service.stop()
     for _ in range(2):
         assert job.service.run("--until-end") == 77, job.service.log_tail()
-        assert "without a mark of this job" in job.service.log()
+        assert "not committed by this job" in job.service.log()
     job.assert_exactly_once(600)
 
 

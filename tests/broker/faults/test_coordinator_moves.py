@@ -84,7 +84,7 @@ def test_a_shared_job_still_sees_who_is_in_its_group(moving, new_members):
     assert moving("move_leaders", topics=INTERNAL, to=2)["moved"] > 0
     stranger = moving.begin("join_group", group=members.name, topics=list(members.inputs))
     try:
-        members[0].await_log("no process of this job", GOES_ON_S_MAX)
+        members[0].await_log("is not part of the job", GOES_ON_S_MAX)
     finally:
         stranger.stop()
 

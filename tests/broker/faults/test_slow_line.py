@@ -31,7 +31,7 @@ def test_a_slow_line_is_given_only_what_it_carries_in_time(new_job, peer, proxie
     job.assert_exactly_once(600)
     log = job.service.log()
     assert "replacing the producer" not in log, log
-    assert len(re.findall("the outputs take records slowly, because of the line", log)) == 1, log
+    assert len(re.findall("the outputs take records slowly, because the network", log)) == 1, log
 
 
 def test_what_a_slow_line_hasnt_carried_ends_with_the_process(new_job, peer, proxied):

@@ -265,7 +265,7 @@ def test_replaced_sql_never_works_and_keeps_no_sound_standby_from_the_job(machin
     old = machines.deliver(machines.new(**{"http.listen": LISTEN}))
     new = machines.with_sql(marking("new")).start()
     machines.await_delivered(new)
-    old.start(ready=False).await_log(f"{REPLACED}, which has gone on with another pipeline.sql\\.")
+    old.start(ready=False).await_log(f"{REPLACED}: the job last ran with a different pipeline.sql\\.")
     with pytest.raises(urllib.error.HTTPError, match="503"):
         http(old, "/readyz")
     sound = machines.with_sql(f"-- the same\n{marking('new').replace(' FROM ', '\n  from ')}")

@@ -128,7 +128,7 @@ def test_a_cap_for_each_partition_and_one_without_beside_them(topic, new_service
         "rate.max.per.partition": f"{topic}:0=500,{topic}:1=1150,{topic}:7=5"})
     live(service, 5)
     assert f"names '{topic}'[7], but that topic has 3 partitions" in service.log()
-    assert f"leaves 1 partitions out ('{topic}'[2] for one)" in service.log()
+    assert f"leaves 1 partitions out ('{topic}'[2] for example)" in service.log()
     for batch in replayed(rules, service):
         assert [each["until_offset"] - each["from_offset"]
                 for each in batch["ranges"].values()] == [100, 230, 2]
@@ -174,7 +174,7 @@ def test_the_limit_in_records_holds_for_the_first_batch_too(topic, new_service):
     live(service, 3, delay_us=20)
     batches = replayed(rules, service)
     assert (batches[0]["planned"], batches[0]["limited_by"]) == (5003, "records")
-    assert "takes all there is, up to batch.max.records, whatever" in service.log()
+    assert "takes all available records, up to batch.max.records, whatever" in service.log()
     assert batches[1]["limited_by"] == "cap"
 
 
@@ -237,7 +237,7 @@ def test_the_start_warns_when_the_first_batch_of_a_new_ledger_is_unlimited(
     topics("create_topics", topics={f"{name}-in": {"partitions": 3}})
     topics("feed", topics={f"{name}-in": [0]}, count=3, style="plain")
     rows = [(Rules(200, cap=5, backpressure=True), "rate.first.batch = capped"),
-            (Rules(200, backpressure=True), "backpressure.initial.rate limits them"),
+            (Rules(200, backpressure=True), "those batches, set backpressure.initial.rate"),
             (Rules(200, cap=5, backpressure=True, capped_first=True), None),
             (Rules(200, cap=5, backpressure=True, initial=7), None),
             (Rules(200, backpressure=True, initial=7), None),

@@ -79,7 +79,7 @@ def test_a_lost_ledger_is_followed_by_a_new_one(new_orders, topics, made):
     run_to_end(job)
     put_away(job.service)
     if made == "by_a_start":
-        refuse_to_run(job, "the mark of another ledger")
+        refuse_to_run(job, "has offsets from another ledger")
         assert COMMAND in refused("reconcile", job.service.file, "--yes")
         done = follow(job.service, COMMAND)
     else:

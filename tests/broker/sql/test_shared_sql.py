@@ -46,7 +46,7 @@ def test_a_group_that_has_forgotten_its_offsets_stops_the_job(new_job, topics, p
     feed(job, 3)
     job.until_end(77)
     run_anew(job, 77)
-    assert "outputs can't tell" in job.service.log()
+    assert "outputs don't show" in job.service.log()
     assert recover("reconcile", job.service.file, "--to-last-copied", "--yes").code == 77
     set_offsets(topics, job.service, {f"{job.name}-in": {"0": 2}})
     assert recover("reconcile", job.service.file, "--yes").code == 0

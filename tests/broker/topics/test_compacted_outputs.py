@@ -57,7 +57,7 @@ def test_the_last_record_tells_how_far_one_input_partition_is_delivered(topics, 
 def test_with_several_input_partitions_a_person_decides(topics, new_job, assume):
     job = die_and_be_compacted(topics, new_job, inputs={"a": 1, "b": 1})
     assert job.service.run("--until-end") == 77
-    assert "was compacted since: what was delivered can't be told" in job.service.log()
+    assert "cannot find out which records" in job.service.log() and "was compacted since" in job.service.log()
     before, = job.output_ends().values()
     assert recover("resolve", job.service.file, "--yes").code == 64
     assert "records to compaction" in recover("resolve", job.service.file, "--assume", assume, "--yes").text
