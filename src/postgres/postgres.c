@@ -22,7 +22,7 @@ enum {
 
 #define NO_ANSWER                                                                                  \
     "PostgreSQL doesn't answer: a statement is slow, or waits for a lock or a synchronous "        \
-    "standby (pg_stat_activity tells), or the server hangs (a new start of the job reconnects)"
+    "standby (see pg_stat_activity), or the server hangs (a new start of the job reconnects)"
 
 /* ---- the library ---- */
 

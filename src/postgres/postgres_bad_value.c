@@ -52,7 +52,7 @@ static const char *writer_zero_advice(const struct postgres_writer *writer, size
         return "begins with a zero byte: an encoded key needs key.format";
     }
     if (writer->from->rows->roles == NULL) {
-        return "has U+0000: oncesink-sql(7), batch, tells how to take it out";
+        return "has U+0000: to remove that character, see oncesink-sql(7), batch";
     }
     return nul_find_column(writer->from->rows, writer->def, index) != NULL
                ? "has U+0000: output.table.nul = replace writes U+FFFD for it"

@@ -227,8 +227,9 @@ bool postgres_job_make_table(struct postgres *postgres, struct err *err)
 {
     return postgres_run(postgres, mem_text(POSTGRES_CREATE_LOCK "; " TABLE_SQL), err) ||
            (err->kind == ERR_DECISION &&
-            err_wrap(err, "the job can't make its table oncesink_job; oncesink-postgres(7), "
-                          "Permissions, has the statement for somebody who may"));
+            err_wrap(err,
+                     "the job can't make its table oncesink_job; oncesink-postgres(7), "
+                     "Permissions, has the statement. Run it as a role that may create tables"));
 }
 
 bool postgres_job_try(struct postgres *postgres, struct err *err)

@@ -53,10 +53,9 @@ bool postgres_offset_make_tables(struct postgres *postgres, struct err *err)
         return true;
     }
     return err->kind == ERR_DECISION &&
-           err_wrap(
-               err,
-               "the job can't make its tables oncesink_offset and oncesink_set_aside; "
-               "oncesink-availability(7), In PostgreSQL, has the statements for somebody who may");
+           err_wrap(err, "the job can't make its tables oncesink_offset and oncesink_set_aside; "
+                         "oncesink-availability(7), In PostgreSQL, has the statements. Run them as "
+                         "a role that may create tables");
 }
 
 bool postgres_offset_try(struct postgres *postgres, struct err *err)

@@ -56,8 +56,10 @@ bool postgres_route_put(struct postgres *postgres, const char *job, const char *
     }
     if (!is_there && !postgres_run(postgres, mem_text(TABLE_SQL), err)) {
         return err->kind == ERR_DECISION &&
-               err_wrap(err, "the job can't create its table oncesink_route. oncesink-postgres(7), "
-                             "The table oncesink_route, has the statement for somebody who may");
+               err_wrap(
+                   err,
+                   "the job can't create its table oncesink_route. oncesink-postgres(7), The table "
+                   "oncesink_route, has the statement. Run it as a role that may create tables");
     }
     return postgres_runf(postgres, err,
                          "INSERT INTO oncesink_route VALUES (%s, %s, %s) ON CONFLICT DO NOTHING",

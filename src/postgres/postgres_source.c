@@ -45,8 +45,8 @@ static bool postgres_source_make_table(struct postgres *postgres, struct err *er
     return is_there || postgres_run(postgres, mem_text(POSTGRES_CREATE_LOCK "; " TABLE_SQL), err) ||
            (err->kind == ERR_DECISION &&
             err_wrap(err, "source.database: the job can't make its table oncesink_source; "
-                          "oncesink-postgres(7), "
-                          "The table oncesink_source, has the statement for somebody who may"));
+                          "oncesink-postgres(7), The table oncesink_source, has the statement. Run "
+                          "it as a role that may create tables"));
 }
 
 bool postgres_source_begin(struct postgres *postgres, const char *job, struct err *err)

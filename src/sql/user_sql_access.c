@@ -98,8 +98,8 @@ int user_sql_authorize(void *arg, int action, const char *first, const char *sec
                                                : forbid(sql, "only CREATE statements change what "
                                                              "tables there are");
     default:
-        return forbid(sql, "it would change settings, transactions or files, which are the "
-                           "ledger's");
+        return forbid(sql, "it would change SQLite's settings, transactions or files, which only "
+                           "the job may control");
     }
 }
 
@@ -122,7 +122,7 @@ bool user_sql_check_kind(const struct user_sql *sql, struct sql_piece statement,
         {"ROLLBACK", "the batch's transaction ends by itself"},
         {"SAVEPOINT", "each batch is one transaction already"},
         {"RELEASE", "each batch is one transaction already"},
-        {"PRAGMA", "the connection's settings are the ledger's"},
+        {"PRAGMA", "only the job may change the settings of the ledger's connection"},
         {"VACUUM", "run it with sqlite3 while the job is stopped"},
         {"ATTACH", "tables live in the ledger's file, so that they are committed with the offsets"},
     };

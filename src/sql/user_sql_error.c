@@ -37,7 +37,7 @@ static const char *user_sql_hint(const char *words)
         {"near \"INSERT\"", "is there no semicolon before it?"},
         {"near \"UPDATE\"", "is there no semicolon before it?"},
         {"near \"DELETE\"", "is there no semicolon before it?"},
-        {"unsafe use of", "a view or trigger must be TEMP to use it; a table or index can't"},
+        {"unsafe use of", "only a TEMP view or TEMP trigger can use it, not a table or an index"},
         {"no such function: hmac", "it needs a secret. Put a random text into a file, and set: "
                                    "output.table.hash.secret = ${file:PATH}"},
         {"no such column", "a string goes in single quotes, and a field of a JSON value is "

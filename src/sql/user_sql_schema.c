@@ -73,7 +73,7 @@ static bool create_check(const struct user_sql *sql, struct sql_piece statement,
     if (fleeting && !create->temporary) {
         return user_sql_refuse(sql, statement.at, err,
                                "write CREATE TEMP %.*s: it is recreated at each start, and other "
-                               "programs that open the file don't meet it",
+                               "programs that open the ledger don't see it",
                                (int)(create->kind.end - create->kind.at), create->kind.at);
     }
     if (lasting && create->temporary) {
@@ -369,7 +369,7 @@ static bool refuse_column(struct user_sql *sql, struct sql_piece statement, cons
 
     user_sql_refuse(sql, statement.at, err,
                     "the table %s has one more column, %s, which can't be empty: add it to the "
-                    "text, or drop it: sqlite3 %s %s",
+                    "CREATE TABLE statement, or drop it: sqlite3 %s %s",
                     table, column, file, command);
     free(command);
     free(drop);

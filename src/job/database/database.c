@@ -497,10 +497,12 @@ bool database_deliver(struct job *job, struct err *err)
     struct patience patience = loop_patience(&job->runtime.loop, -1);
 
     if (job->database == NULL) {
-        return err_set(err, ERR_SETTINGS, 0,
-                       "batch %" PRId64 " has rows for a database, and isn't settled: start once "
-                       "more with output.database and the SQL that made them",
-                       job->active.plan.number);
+        return err_set(
+            err, ERR_SETTINGS, 0,
+            "batch %" PRId64
+            " has rows for a database, and isn't finished, but the job has no database output now. "
+            "Start once more with the earlier output.database and the SQL that made those rows",
+            job->active.plan.number);
     }
     if (job->database->is_shared) {
         return database_deliver_shared(job->database, err);

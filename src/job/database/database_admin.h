@@ -61,8 +61,8 @@ MUST_CHECK bool database_lacks_batch(const struct config *config, struct ledger 
 
 /* A message, with the database's name. */
 #define DATABASE_NOT_SHARED                                                                        \
-    "the database %s has this job as one that runs alone. Mend it with group.share = false, and "  \
-    "share it afterwards"
+    "the database %s has this job as one that runs alone. Recover the job with group.share = "     \
+    "false, and share it afterwards"
 
 struct database_shared {
     struct postgres_job job;

@@ -112,12 +112,12 @@ static bool columns_define_target(const struct database_columns *columns, struct
     /* Untyped unions change no key, and only the spelling of bytes. */
     if (columns->is_shared && target->def != NULL &&
         (target->def->form & ~(unsigned)FORM_UNTYPED_UNIONS) != 0) {
-        return err_set(
-            err, ERR_SETTINGS, 0,
-            "group.share = true can't go with the table %s: it keeps an older form, which only "
-            "this ledger knows. Other processes might write its keys in another form. Fill a new "
-            "table, or run one process; see oncesink-tables(7), Forms",
-            target->def->name);
+        return err_set(err, ERR_SETTINGS, 0,
+                       "group.share = true can't go with the table %s: it keeps an older form of "
+                       "keys or values, from an earlier release. Only this ledger records that, so "
+                       "other processes might write the same keys differently. Fill a new table, "
+                       "or run one process; see oncesink-tables(7), Forms",
+                       target->def->name);
     }
     return target_check(output_table_targets(columns->pipeline->table), target, err);
 }

@@ -203,8 +203,9 @@ static bool columns_create_for(const struct database_columns *columns, struct ta
     } else if (err->kind == ERR_DECISION || err->kind == ERR_CONTENT) {
         const struct err why = *err;
 
-        err_set(err, ERR_DECISION, 0, "%s: %s. Create it yourself, or let somebody who may: %s",
-                setting, why.text, statement);
+        err_set(err, ERR_DECISION, 0,
+                "%s: %s. Create it yourself, with a role that has the permission: %s", setting,
+                why.text, statement);
     }
     free(statement);
     postgres_tables_invalidate(columns->tables);

@@ -102,19 +102,19 @@ static bool sharing_start_refuse(const struct database *database, enum shared_be
         return err_set(err, ERR_DECISION, 0,
                        "the job has run without group.share, and the database %s and group '%s' "
                        "don't agree about '%s'[%" PRId32
-                       "]: its last batch may not be settled. Finish that first, with the ledger "
-                       "that it had: %s",
+                       "]: the job's last batch may be unfinished. Finish that first, with the "
+                       "job's old ledger: %s",
                        name, config->group_id, mark->topic, mark->partition,
                        advice_command("--until-end --set group.share=false").text);
     }
-    return err_set(
-        err, ERR_DECISION, 0,
-        "group '%s' has offsets of '%s', but the database %s has nothing of that topic: it may be "
-        "another database. Check output.database. To fill this one from where auto.offset.reset "
-        "says, stop all processes, then: %s. To go on at the group's offsets: %s",
-        config->group_id, mark->topic, name,
-        advice_command("reconcile --to-last-copied --yes").text,
-        advice_command("reconcile --yes").text);
+    return err_set(err, ERR_DECISION, 0,
+                   "group '%s' has offsets of '%s', but the database %s has nothing of that topic: "
+                   "it may be another database. Check output.database. To fill this database from "
+                   "where auto.offset.reset says, stop all processes, then: %s. To continue at the "
+                   "group's offsets: %s",
+                   config->group_id, mark->topic, name,
+                   advice_command("reconcile --to-last-copied --yes").text,
+                   advice_command("reconcile --yes").text);
 }
 
 static void sharing_start_add(struct sharing_start *start, const struct ledger_input *input,
@@ -180,11 +180,10 @@ static bool sharing_start_read(struct database *database, struct sharing_start *
         return false;
     }
     if (start->job.has_unsent) {
-        return err_set(
-            err, ERR_DECISION, 0,
-            "the job has run without group.share, and Kafka may lack the dead letters of "
-            "its last batch. Finish that first, with the ledger that it had: %s",
-            advice_command("--until-end --set group.share=false").text);
+        return err_set(err, ERR_DECISION, 0,
+                       "the job has run without group.share, and Kafka may lack the dead letters "
+                       "of its last batch. Finish that first, with the job's old ledger: %s",
+                       advice_command("--until-end --set group.share=false").text);
     }
     return postgres_offset_read(postgres, job, &start->found, err);
 }
@@ -312,9 +311,9 @@ static bool sharing_end_check(const struct database *database, const struct shar
             shared_offset_is_of_other_topic(row, input->topic_id)) {
             return err_set(
                 err, ERR_DECISION, 0,
-                "several processes have shared the job, and this ledger isn't level with the "
-                "database %s at '%s'[%" PRId32
-                "]. Stop all processes, and run this one once more as a member: %s",
+                "several processes have shared the job, and this ledger and the database %s "
+                "disagree about the progress in '%s'[%" PRId32
+                "]. Stop all processes, and run this one once more in shared mode: %s",
                 postgres_name(database->postgres), row->topic, row->partition,
                 advice_command(
                     "--until-end --set group.share=true --set delivery.mode=transactional")

@@ -54,9 +54,9 @@ static void limit_advise(const struct database *database, bool is_locks, struct 
             cause.text, job->active.plan.number,
             is_locks ? "needs more locks than the server has room for: raise "
                        "max_locks_per_transaction, and restart PostgreSQL"
-                     : "fails even with one row in each query. Unless it waits for a lock "
-                       "(pg_stat_activity tells), raise the limit that ends it, such as a "
-                       "pooler's query_timeout or transaction_timeout",
+                     : "fails even with one row in each query. Unless it waits for a lock (see "
+                       "pg_stat_activity), raise the limit that ends it, such as a pooler's "
+                       "query_timeout or transaction_timeout",
             smaller != NULL ? smaller : "");
     free(smaller);
 }

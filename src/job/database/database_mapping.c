@@ -14,8 +14,8 @@
 #include "postgres/postgres_offset.h"
 
 #define MEMBERS_ADVICE                                                                             \
-    "All its processes need the same one. To change it, stop them all, and wait until they have "  \
-    "left the group: for session.timeout.ms at most"
+    "All processes of the job need the same mapping. To change it, stop them all, and wait until " \
+    "they have left the group (session.timeout.ms at most)"
 
 /* ---- the catalog ---- */
 

@@ -80,8 +80,8 @@ static bool progress_refuse_behind(const struct database_progress *progress, str
     again = progress_advise_rewrite(progress, ledger);
     err_set(err, ERR_DECISION, 0,
             "the database %s lacks the rows of the batches %" PRId64 " to %" PRId64
-            " (%s): it was restored, has failed over without its last commits, or is another one. "
-            "Restore it to a later moment%s; or go on without them: %s",
+            " (%s): it was restored, has failed over without its last commits, or is another "
+            "database. Restore it to a later moment%s; or continue without those rows: %s",
             name, progress->found.written.batch + 1, progress->written.batch,
             offsets == NULL ? "their offsets aren't kept" : offsets, again,
             advice_command("accept-loss").text);
@@ -94,10 +94,11 @@ bool database_progress_check(const struct database_progress *progress, const str
                              struct ledger *ledger, const char *name, struct err *err)
 {
     if (progress->found.is_shared) {
-        return err_set(err, ERR_DECISION, 0,
-                       "several processes share the job '%s' in the database %s: set group.share = "
-                       "true here, too. How one goes on alone: oncesink-availability(7)",
-                       config->job_name, name);
+        return err_set(
+            err, ERR_DECISION, 0,
+            "several processes share the job '%s' in the database %s: set group.share = true here, "
+            "too. To return to a single process, see oncesink-availability(7)",
+            config->job_name, name);
     }
     switch (progress->verdict) {
     case ROWS_LEVEL:
@@ -108,10 +109,10 @@ bool database_progress_check(const struct database_progress *progress, const str
     case ROWS_AHEAD:
         return err_set(err, ERR_DECISION, 0,
                        "the ledger is stale: the database %s has a batch %" PRId64
-                       " that this ledger hasn't written. It is an old copy, or a copy of it runs. "
-                       "Use the newest ledger; without it, %s: %s",
+                       " that this ledger hasn't written. This ledger is an old copy, or another "
+                       "process runs with a copy of it. Use the newest ledger; without it, %s: %s",
                        name, progress->found.written.batch,
-                       progress->fills_only_database ? "go on where the database is"
+                       progress->fills_only_database ? "continue from the database's last batch"
                                                      : "write those batches a second time",
                        advice_command("reconcile").text);
     case ROWS_OTHER_LEDGER:

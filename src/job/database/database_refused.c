@@ -241,8 +241,8 @@ static char *refused_advice(const struct database_refused *refused,
 
     /* The row is right, and must not be set aside. */
     if (replica != NULL) {
-        return mem_print(" if only the copy has that foreign key. The source has checked its own, "
-                         "but a child's event may come before its parent's. So %s",
+        return mem_print(" if only the copy has that foreign key. The source has checked its own "
+                         "foreign key, but a child's event may come before its parent's. So %s",
                          replica);
     }
     if (job->active.complete) {
@@ -589,7 +589,7 @@ void database_refused_report(const struct database_refused *refused)
     }
     plan->sql.set_aside += (int64_t)refused->count;
     log_warning("batch %" PRId64 ": %zu rows are refused, and set aside; the first by %s. The %s "
-                "has them. Once the table takes them: %s",
+                "has them. Once the table can accept them: %s",
                 plan->number, refused->count, refused->rows[0].reason,
                 refused->is_member ? "table oncesink_set_aside" : "ledger's view set_aside_records",
                 advice_command("retry").text);

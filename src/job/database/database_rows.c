@@ -172,8 +172,8 @@ static bool database_write_table(struct database *database, const struct postgre
     }
     if (table->has_other_mapping) {
         err_set(err, ERR_SETTINGS, 0,
-                "%s: the row was made with another mapping, and its record is gone. Retry it with "
-                "the earlier output.table settings, or write it yourself",
+                "%s: the row was made with another mapping, and its Kafka record is gone. Retry "
+                "the row with the earlier output.table settings, or write it yourself",
                 table->rows->name);
         if (database_refused_add_table(refused, table->left_out, err)) {
             return true;

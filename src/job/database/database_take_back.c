@@ -282,8 +282,8 @@ bool database_take_back(struct job *job, struct err *err)
     *err = why;
     if (obstacle != NULL) {
         return err_wrap(err,
-                        "batch %" PRId64 " stays staged, as %s. New settings or SQL can't change "
-                        "its rows",
+                        "batch %" PRId64 " stays staged, as %s. So the job can't compute the batch "
+                        "again, and new settings or SQL can't change its rows",
                         job->active.plan.number, obstacle);
     }
     return is_wanted && take_back(job, "the database refuses it", err) &&

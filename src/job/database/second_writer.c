@@ -138,8 +138,7 @@ static void overlap_advise(const struct overlap *overlap, const struct position 
 {
     if (overlap->ahead.size == 0) {
         strbuf_add(text, "If the connector fills the same tables, delete it, and check those rows. "
-                         "To go on, remove "
-                         "input.start.takeover");
+                         "To continue, remove input.start.takeover");
         return;
     }
     strbuf_add(text,
@@ -168,11 +167,12 @@ static bool position_check_watched(rd_kafka_t *admin, const struct config *confi
     const bool ok = !overlap.has_members && overlap.both.size == 0 && overlap.ahead.size == 0;
 
     if (overlap.both.size > 0) {
-        strbuf_add(&text, "Both it and the job may have written offsets %s. ",
+        strbuf_add(&text, "Both that group and the job may have written offsets %s. ",
                    strbuf_text(&overlap.both));
     }
     if (overlap.ahead.size > 0) {
-        strbuf_add(&text, "It is ahead of the job by offsets %s. ", strbuf_text(&overlap.ahead));
+        strbuf_add(&text, "That group is ahead of the job by offsets %s. ",
+                   strbuf_text(&overlap.ahead));
     }
     if (!ok && position->is_shared) {
         strbuf_add(&text, "Both may have written all offsets from the takeover up to the job's. ");

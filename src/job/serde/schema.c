@@ -197,7 +197,7 @@ static bool decode_proto(struct schema *schema, struct bytes data, const struct 
         message = proto_indexed(schema->proto, &index_at, &index_size);
     }
     if (message == NULL) {
-        return err_set(err, ERR_CONTENT, 0, "its message isn't one of the schema's%s",
+        return err_set(err, ERR_CONTENT, 0, "its Protobuf message isn't one of the schema's%s",
                        proto_index_is_unsure(schema->proto)
                            ? ", or may be one of two: serializers number them differently after a "
                              "map. Define nested messages before the maps"

@@ -138,16 +138,16 @@ static bool rules_allow_writing(const struct registry_schema *registered, struct
     }
     if (rule != NULL) {
         return err_set(err, ERR_CONTENT, 0,
-                       "the rule '%s' of the latest one encrypts or changes what is written, and "
-                       "Oncesink carries out no rules",
+                       "the rule '%s' of the latest schema encrypts or changes what is written, "
+                       "and Oncesink carries out no rules",
                        rule);
     }
     rule = rule_find(registered, (struct rule_wanted){"domainRules", "WRITE", false});
     return rule == NULL ||
            err_set(
                err, ERR_CONTENT, 0,
-               "the latest one has the condition '%s', and Oncesink carries out no rules. Check "
-               "it in the SQL, and register the schema with that rule disabled",
+               "the latest schema has the condition '%s', and Oncesink carries out no rules. Check "
+               "the condition in the SQL, and register the schema with that rule disabled",
                rule);
 }
 
@@ -224,8 +224,8 @@ static bool lookup_compare(const struct lookup *lookup, struct err *err)
     err_set(
         err, ERR_DECISION, 0,
         "the schema registry has another schema for %s than the ledger has kept: was it recreated? "
-        "A record doesn't tell which of the two it means. If unread records were written "
-        "with the old one, give the registry its old schemas back, with their ids. If all were "
+        "A record doesn't show which of the two schemas it uses. If unread records were written "
+        "with the old schema, give the registry its old schemas back, with their ids. If all were "
         "written with the new one, let the ledger forget the old ones, then start again: %s",
         lookup->key, command);
     free(command);
@@ -292,9 +292,8 @@ static bool lookup_run(struct lookup *lookup, struct named_schema *named, struct
     if (rule != NULL && lookup->schemas->refuses_rules) {
         err_set(err, ERR_SETTINGS, 0,
                 "schema %s of '%s' has the rule '%s', and Oncesink carries out no rules, so the "
-                "table would get encrypted fields as they are in Kafka. Name those in "
-                "output.table.exclude. If the table shall have them so, set: "
-                "output.table.exclude =",
+                "table would get encrypted fields as they are in Kafka. Name those fields in "
+                "output.table.exclude. To store them encrypted, set: output.table.exclude =",
                 named->id, named->topic, rule);
         return err_about(err, named->topic);
     }
@@ -404,7 +403,7 @@ static struct schema *latest_compile(const struct registry_schema *registered, u
     yyjson_val *id = yyjson_obj_get(registry_schema_answer(registered), "id");
 
     if (!yyjson_is_uint(id) || yyjson_get_uint(id) > INT32_MAX) {
-        err_set(err, ERR_CONTENT, 0, "the schema registry tells no id for the latest one");
+        err_set(err, ERR_CONTENT, 0, "the schema registry returns no id for the latest schema");
         return NULL;
     }
     *id_out = (uint32_t)yyjson_get_uint(id);

@@ -37,9 +37,10 @@ static bool refuse_reading(const char *path, struct err *err)
     if (errno == EISDIR) {
         return err_set(err, ERR_SETTINGS, errno, "%s is a folder: name the schema's file", path);
     }
-    return err_set(
-        err, ERR_SETTINGS, errno, "%s can't be read: %s%s", path, strerror(errno),
-        path[0] == '/' ? "" : "; give its whole path, as it isn't looked for beside the settings");
+    return err_set(err, ERR_SETTINGS, errno, "%s can't be read: %s%s", path, strerror(errno),
+                   path[0] == '/' ? ""
+                                  : "; give its whole path: a relative path starts at the working "
+                                    "directory, not at the settings file");
 }
 
 /* Not by text_read: a compiled schema is no text. The caller frees file->at. */
@@ -112,7 +113,7 @@ static void loading_import(void *arg, const char *name)
         loading->has_failed = true;
         err_set(loading->err, ERR_SETTINGS, 0,
                 "%s: at most %d imports are read; protoc --include_imports --descriptor_set_out "
-                "makes one file of more",
+                "combines more imports into one file",
                 loading->path, IMPORTS_MAX);
         return;
     }

@@ -136,8 +136,8 @@ static bool refuse_record(struct delivery *delivery, rd_kafka_headers_t *headers
 
     (void)by_broker;
     err_set(err, ERR_DECISION, why.cause,
-            "output record %zu of batch %" PRId64 " is refused by '%s'[%d]: %s; let the topic take "
-            "it (%s), then start again",
+            "output record %zu of batch %" PRId64
+            " is refused by '%s'[%d]: %s; make the topic accept the record (%s), then start again",
             delivery->outbox_at, delivery->active->plan.number, output->topic,
             (int)output->partition, why.text, advice);
     free(advice);

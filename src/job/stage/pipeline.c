@@ -40,7 +40,8 @@ static char *read_file(const char *path, struct err *err)
             advice = "; a service reads as the user oncesink, and can't see home folders: "
                      "put the file into /etc/oncesink, and let that user read it";
         } else if (path[0] != '/') {
-            advice = "; give its whole path, as it isn't looked for beside the settings";
+            advice = "; give its whole path: a relative path starts at the working directory, not "
+                     "at the settings file";
         }
         err_set(err, ERR_SETTINGS, errno, "pipeline.sql: %s can't be read: %s%s", path,
                 strerror(errno), advice);
@@ -330,8 +331,8 @@ static void warn_of_framing(const struct batch_run *run)
             framing_is_likely(input->value.at, (size_t)input->value.size)) {
             char *name = bad_records_name(run, run->asides[i].record);
 
-            log_warning("the SQL sets %s aside, whose value begins with a schema registry's id: "
-                        "value.format = registry reads it",
+            log_warning("the SQL sets %s aside as a bad record. Its value begins with a schema "
+                        "registry's id: value.format = registry reads it",
                         name);
             free(name);
             is_said = true;

@@ -110,13 +110,14 @@ static bool drift_check_compaction(const struct staging *staging, const struct t
 
     ok = ok && ((since_ms != 0 && !is_late) ||
                 drift_put_number(staging, STATE_COMPACTED, name, staging->run.time_ms, err));
-    ok = ok && (!is_late ||
-                drift_alert(staging, target,
-                            mem_print("the job lags beyond delete.retention.ms in %s, and has "
-                                      "missed offsets there. If they had tombstones, deleted rows "
-                                      "stay",
-                                      name),
-                            err));
+    ok = ok &&
+         (!is_late ||
+          drift_alert(
+              staging, target,
+              mem_print("the job lags beyond delete.retention.ms in %s, and has missed offsets "
+                        "there. If those offsets had tombstones, deleted rows stay in the table",
+                        name),
+              err));
     free(name);
     return ok;
 }

@@ -34,7 +34,9 @@ bool stage_load_outbox(struct job *job, struct err *err)
     free(blob);
     if (!ok) {
         return err_set(err, ERR_LEDGER, 0,
-                       "the outbox of batch %" PRId64 " in the ledger is damaged; see %s",
+                       "the ledger file is damaged: the output records of batch %" PRId64
+                       " can't be read from it. Stop using this ledger, as in oncesink-recover(8), "
+                       "A lost or damaged ledger. To list its faults, run: %s",
                        active->plan.number, advice_command("verify").text);
     }
     return ledger_database_rows(job->runtime.ledger, &active->outbox.rows, err);
@@ -78,9 +80,11 @@ static bool judge_lost(const struct job *job, size_t first, struct err *err)
     if (!always && !is_loss_accepted(job)) {
         return err_set(
             err, ERR_DECISION, 0,
-            "batch %" PRId64 " is in doubt, and %zu of its output records need input records that "
-            "are gone, first '%s'[%d] offset %" PRId64
-            ". To go on without these output records: %s; on.data.loss=continue always goes on",
+            "batch %" PRId64
+            " is in doubt (it may be partly delivered), and can't be finished: %zu of its output "
+            "records need input records that are gone from Kafka, first '%s'[%d] offset %" PRId64
+            ". To continue without these output records: %s; with on.data.loss=continue the job "
+            "never stops for this",
             batch->number, outbox->lost, topic, (int)range->partition, record->offset,
             advice_command("accept-loss").text);
     }

@@ -231,9 +231,10 @@ static bool record_lacks_original(struct records *records, size_t index)
         record->headers = own;
         return false;
     }
-    records_translate(records, index, key, value,
-                      "its topic no longer has it, and the job hasn't stored it whole, because of "
-                      "output.table.exclude or include. Produce it again");
+    records_translate(
+        records, index, key, value,
+        "its topic no longer has it, and the job has stored only a part of the record, because of "
+        "output.table.exclude or include. Produce the record again");
     return true;
 }
 
@@ -292,8 +293,9 @@ bool stage_retry_open(struct job *job, struct err *err)
         return false;
     }
     if (job->retries && job->topics.keeper->shares_inputs) {
-        log_warning("records in this ledger wait for a retry, which only a process without "
-                    "group.share can do");
+        log_warning(
+            "records in this ledger wait for a retry, but a process with group.share = true "
+            "doesn't retry them. They stay in the ledger until the job runs without group.share");
         job->retries = false;
     }
     job->retries |= has_unsent && !job->topics.keeper->shares_inputs;
@@ -388,8 +390,8 @@ static bool retry_plan(struct job *job, const struct retry_source *source, struc
     }
     if (retry->count == 0) {
         if (retry->strange > 0) {
-            log_warning("%zu records that shall go through the SQL again wait for their topics, "
-                        "which are paused or not in input.topics",
+            log_warning("%zu records can't be retried yet: they wait for their topics, which are "
+                        "paused or not in input.topics",
                         retry->strange);
         }
         job->retries = false;

@@ -139,17 +139,17 @@ static bool resending_check_losses(const struct resending *it, struct err *err)
     }
     err_set(
         &loss, ERR_DECISION, 0,
-        "a lost ledger may not have sent the dead letters of %zu records, first '%s'[%d] offset "
-        "%" PRId64 ", and %s",
+        "the job's previous ledger was lost, and the job may not have sent the dead letters of %zu "
+        "records, first '%s'[%d] offset %" PRId64 ", and %s",
         count, first->topic, (int)first->partition, first->offset,
         definition_find_input(&it->retry->from.definition, first->topic) < 0
             ? "that topic is paused or not in input.topics (fix that, and no dead letter is lost)"
             : "that topic no longer has them");
     if (it->retry->from.definition.on_data_loss != ON_DATA_LOSS_CONTINUE) {
-        return err_set(err, ERR_DECISION, 0,
-                       "%s. To go on without these dead letters, start once with "
-                       "on.data.loss=continue",
-                       loss.text);
+        return err_set(
+            err, ERR_DECISION, 0,
+            "%s. To continue without these dead letters, start once with on.data.loss=continue",
+            loss.text);
     }
     log_warning("%s; going on without them (on.data.loss=continue)", loss.text);
     return runtime_event(&it->job->runtime, EVENT_GAP, 0, err, "%s", loss.text);

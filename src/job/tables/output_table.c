@@ -53,8 +53,8 @@ static bool row_check_old_values(struct row *row, const struct table_def *def,
         (mark != NULL && change_old_key(change->record).size >= 0)) {
         return row_refuse(row, "value",
                           "Debezium has left out a large value. The table keeps rows that have "
-                          "left its route, so its value may be outdated. Take a blocking snapshot, "
-                          "and set " CELL_WHOLE_ROWS " in the source");
+                          "moved to another route's table, so the stored value may be outdated. "
+                          "Take a blocking snapshot, and set " CELL_WHOLE_ROWS " in the source");
     }
     if (mark != NULL) {
         row->cells[mark - def->columns].kind = CELL_UNAVAILABLE;

@@ -50,10 +50,11 @@ static bool table_run_meet_renamed_key(struct table_run *table_run,
         return false;
     }
     if (topic->target->run_records > 1 && table_run->is_dry) {
-        (void)row_refuse_table(&table_run->row,
-                               "%s: the source's key has a new field in place of an old one. The "
-                               "job writes the earlier events, and then stops with what to run",
-                               topic->target->name);
+        (void)row_refuse_table(
+            &table_run->row,
+            "%s: the source's key has a new field in place of an old one. The job writes the "
+            "earlier events, and then stops and prints the statement to run",
+            topic->target->name);
     } else if (topic->target->run_records > 1 && !run->is_retry && !batch_run_is_sample(run)) {
         table_run_begin_turn(table_run, record);
         table_run->ends[change->record->range] = record;
@@ -300,13 +301,13 @@ static bool column_check_reset(const struct table_def *def, const struct column 
                                      constant, column->type);
     ok = catalog->has_values(catalog->arg, def, &probe, &has_values, err);
     free(probe.sql_name);
-    return ok && (!has_values ||
-                  err_set(err, ERR_DECISION, 0,
-                          "%s: an update without a key, or of a key, becomes a new row, which "
-                          "would lose its value in the excluded column %s. If you need that "
-                          "column's values, first copy them to another table. Run: ALTER TABLE %s "
-                          "DROP COLUMN %s;",
-                          def->name, column->name, def->root_name, column->sql_name));
+    return ok &&
+           (!has_values ||
+            err_set(err, ERR_DECISION, 0,
+                    "%s: an update that has no key, or changes the key, becomes a new row. That "
+                    "row would lose its value in the excluded column %s. If you need that column's "
+                    "values, first copy them to another table. Run: ALTER TABLE %s DROP COLUMN %s;",
+                    def->name, column->name, def->root_name, column->sql_name));
 }
 
 bool output_table_judge_resets(struct output_table *table, const struct table_catalog *catalog,

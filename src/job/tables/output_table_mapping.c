@@ -194,7 +194,7 @@ bool output_table_check_expired(const struct output_table *table, const struct t
             err_set(err, ERR_SETTINGS, 0,
                     "the first events of '%s'[%d] have expired, and the next ones aren't a "
                     "snapshot, so the new table %s would lack rows. Let Debezium take a snapshot, "
-                    "unless the table may lack them. Then set: input.start = earliest",
+                    "unless missing rows are acceptable. Then set: input.start = earliest",
                     input->topic, (int)input->partition, target->name);
             ok = err_about(err, input->topic);
         }

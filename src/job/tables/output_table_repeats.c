@@ -17,8 +17,8 @@ static void warn_of_duplicates(struct topic_target *topic, const struct change *
     if (is_repeat && warning_is_due(WARN_REPEATED_EVENTS, def->subject)) {
         warning_say(WARN_REPEATED_EVENTS, def->subject,
                     "%s: Debezium seems to repeat events, as after a crash of Kafka Connect. The "
-                    "table has no key, so it may have rows twice now, or lack some: %s tells. A "
-                    "primary key in the source and in the copy prevents this",
+                    "table has no key, so it may have rows twice now, or lack some: %s checks "
+                    "that. A primary key in the source and in the copy prevents this",
                     def->name, advice_command("compare").text);
     }
 }
@@ -56,7 +56,7 @@ void output_table_follow_repeats(const struct batch_run *run, struct tombstones 
         row->op = ROW_SKIP;
         row_refuse(row, "key",
                    "Debezium has repeated a change of a primary key, without the row's large "
-                   "values, so the row could get those of another. " CELL_WHOLE_ROWS
+                   "values, so the row could get another row's values. " CELL_WHOLE_ROWS
                    " in the source prevents this");
     }
     row->delete_follows |= tombstones_follow(tombstones, run->records, change->record);

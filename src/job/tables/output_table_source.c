@@ -132,9 +132,10 @@ static bool targets_check_partitioned(const struct targets *targets, struct err 
         if (def != NULL && def->cache.has_used_source_key) {
             return err_set(
                 err, ERR_SETTINGS, 0,
-                "%s: nothing tells which key has found the rows of this partitioned table so far. "
-                "If the record's key alone has, set output.table.partitioned.key = record; if the "
-                "whole primary key has, set it to primary. The changelog says how to find out",
+                "%s: an earlier release has filled this partitioned table, and the job cannot "
+                "determine which key that release used to find rows. If it used only the record's "
+                "key, set output.table.partitioned.key = record. If it used the whole primary key, "
+                "set it to primary. The changelog says how to find out",
                 def->name);
         }
     }

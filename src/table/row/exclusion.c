@@ -60,8 +60,8 @@ bool exclusion_check(struct field_map *map, const struct change *change,
     if (key.cuts > 0 && field_map_takes_key(map)) {
         return row_refuse_table(
             row,
-            "output.table.exclude leaves out a nested field that is in the "
-            "keys of the topic '%s'. The table gets these keys: change the list",
+            "output.table.exclude leaves out a nested field that is in the keys of the topic '%s'. "
+            "The table stores these keys, so take the field off that list",
             map->scope.topic);
     }
     if (cutting_enters(map, change->row.json) &&

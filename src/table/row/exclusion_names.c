@@ -133,9 +133,9 @@ static bool path_check_spelling(struct field_map *map, const char *setting, cons
             strcmp(setting, "hash") == 0 && right[0] != '$' && right[strcspn(right, ".,")] == '.';
 
         err_set(err, ERR_DECISION, 0,
-                "output.table.%s has %.200s, which misses its field in the topic '%s'. An "
-                "entry begins at the row, and has no index, quotes or comment. In its place, "
-                "write: %s%.200s",
+                "output.table.%s has %.200s, which misses its field in the topic '%s'. An entry is "
+                "a path from the top of the row, without an index, quotes or a comment. In place "
+                "of that entry, write: %s%.200s",
                 setting, path, map->scope.topic, needs_root ? "$." : "", right);
     }
     strlist_deinit(&meant);
@@ -537,11 +537,12 @@ bool exclusion_check_relative(struct field_map *map, const struct source_table *
 
             ok = rest == NULL || strlist_has(&map->paths, path) ||
                  !field_is_undecided(map, name, rest) ||
-                 row_refuse_field(row, map,
-                                  mem_print("the source's table of '%s' %s '%s', whose field %s is "
-                                            "excluded. An entry without a table holds for all",
-                                            map->scope.topic, relation, other, path),
-                                  name, rest);
+                 row_refuse_field(
+                     row, map,
+                     mem_print("the source's table of '%s' %s '%s', whose field %s is excluded. An "
+                               "entry that names no table applies to all tables",
+                               map->scope.topic, relation, other, path),
+                     name, rest);
         }
     }
     strlist_deinit(&paths);

@@ -310,7 +310,7 @@ bool field_map_check_table(const struct field_map *map, struct err *err)
     if (lost != NULL) {
         return err_set(err, ERR_SETTINGS, 0,
                        "output.table.exclude: the topic '%s' needs %s as a key, a version or the "
-                       "mark of a delete. Take that field off the list",
+                       "flag for deleted rows. Take that field off the list",
                        map->scope.topic, lost);
     }
     return def == NULL || map->key_fields.count == 0 || map->key != NULL ||
@@ -491,11 +491,11 @@ static bool field_map_check_names(struct field_map *map, yyjson_val *object, str
                            rival->name, field->name, map->scope.topic, field->column_name);
         }
         if (field->misspelt != NULL && yyjson_obj_get(object, field->misspelt) == NULL) {
-            return err_set(
-                err, ERR_DECISION, 0,
-                "output.table.rename, exclude, include, hash or key.fields has %.100s, but the "
-                "topic '%s' has the field %.100s. Spell the entry as topic and records do",
-                field->misspelt, map->scope.topic, field->name);
+            return err_set(err, ERR_DECISION, 0,
+                           "output.table.rename, exclude, include, hash or key.fields has %.100s, "
+                           "but the topic '%s' has the field %.100s. Spell the entry exactly like "
+                           "the topic and the field",
+                           field->misspelt, map->scope.topic, field->name);
         }
         /* With --append, kafka_raw keeps the record of a displaced field. */
         if (field->column != NULL && !field->is_in_rename &&
@@ -541,11 +541,11 @@ bool field_map_check_record(struct field_map *map, const struct change *change, 
             field_map_find(map, change_json_name(name), yyjson_get_len(name));
 
         if (field->is_excluded && field_map_takes_key_field(map, field)) {
-            return err_set(err, ERR_DECISION, 0,
-                           "output.table.%s leaves out the field %.100s, which is in the keys of "
-                           "the topic '%s'. The table gets these keys: change the list",
-                           field->is_in_exclude ? "exclude" : "include", field->name,
-                           map->scope.topic);
+            return err_set(
+                err, ERR_DECISION, 0,
+                "output.table.%s leaves out the field %.100s, which is in the keys of the topic "
+                "'%s'. The table stores these keys, so change that list to keep the field",
+                field->is_in_exclude ? "exclude" : "include", field->name, map->scope.topic);
         }
     }
     map->has_records |= change->row.json != NULL;

@@ -4,10 +4,12 @@
 
 #include <search.h>
 
-#define PARTLY_OUTDATED "a later record has replaced only a part of this one, which would undo it. "
+#define PARTLY_OUTDATED                                                                            \
+    "a later record has replaced only a part of this one, and a retry would undo that change. "
 #define EXPIRED                                                                                    \
-    "the topic no longer has this record, and it may undo later ones that are gone, too. "
-#define EVENT_WAY_OUT  "A blocking snapshot brings the source's row. From PostgreSQL, repair does"
+    "the topic no longer has this record, and a retry may undo later ones that are gone, too. "
+#define EVENT_WAY_OUT                                                                              \
+    "A blocking snapshot brings the source's row. With a PostgreSQL source, repair does too"
 #define RECORD_WAY_OUT "If its values are still right, send it to the topic again"
 
 struct retried_event {

@@ -166,13 +166,13 @@ static bool make_new_row(struct row_builder *builder)
         return true;
     }
     if (op != CHANGE_WRITE && !row_builder_is_log(builder)) {
-        return row_refuse_table(builder->row,
-                                "%s: an update or a delete would become a new row, as no key of "
-                                "the table finds its old one. For a copy of the source, give the "
-                                "table its source's key, and set output.table.key = key. For a log "
-                                "of changes in this table alone, add a column op of text. For one "
-                                "in each of the job's tables, set: output.table.key = none",
-                                def->name);
+        return row_refuse_table(
+            builder->row,
+            "%s: an update or a delete would become a new row, as the table has no key that finds "
+            "the old row. For a copy of the source, give the table its source's key, and set "
+            "output.table.key = key. For a log of changes in this table alone, add a column op of "
+            "text. For such a log in each of the job's tables, set: output.table.key = none",
+            def->name);
     }
     builder->row->op = ROW_WRITE;
     builder->rules.is_log = true;
@@ -207,11 +207,10 @@ static bool make_truncation(struct row_builder *builder)
     builder->row->op = ROW_TRUNCATE;
     builder->row->key = NULL;
     if (!builder->source->is_one_partition) {
-        return row_refuse(
-            builder->row, "truncate",
-            "several partitions fill the table, so which records come before it "
-            "isn't known. Later rows may be there already: fill the table again. With a "
-            "PostgreSQL source, you can use repair --delete");
+        return row_refuse(builder->row, "truncate",
+                          "several partitions fill the table, so the job can't determine which "
+                          "rows are older than the truncate. Newer rows may be there already: fill "
+                          "the table again. With a PostgreSQL source, you can use repair --delete");
     }
     if (row_builder_has_several_sources(builder)) {
         return row_refuse(builder->row, "truncate",
@@ -268,11 +267,12 @@ static bool check_partial_key(struct row_builder *builder)
     if (!builder->source->is_one_partition && field_map_key(builder->def) != NULL &&
         yyjson_obj_size(new_key->json) > row->key->count &&
         row_builder_fill_key(builder, row->others, new_key, new_key) && keys_are_equal(row)) {
-        return row_refuse_table(row,
-                                "%s: a changed key may lose its row, since output.table.key.fields "
-                                "is only a part of it, and several partitions fill the table. Give "
-                                "the table the records' whole key, also in that setting",
-                                builder->def->name);
+        return row_refuse_table(
+            row,
+            "%s: a changed key may lose its row, since output.table.key.fields has only a part of "
+            "the record's key, and several partitions fill the table. Use the record's whole key, "
+            "in the table and in that setting",
+            builder->def->name);
     }
     row->fault[0] = '\0';
     return true;

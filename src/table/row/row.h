@@ -55,8 +55,8 @@ enum {
     "default, which older rows lack here; a repeated event; several partitions. Give the "         \
     "source's table a primary key, or fill the table again"
 #define ROW_NO_AGE                                                                                 \
-    "it isn't retried, since the table doesn't tell which rows are newer. Delete the rows that "   \
-    "should go yourself"
+    "it isn't retried, since the job can't determine which of the table's rows are newer than "    \
+    "this event. Delete the rows that should go yourself"
 
 /* Zero at first. Its memory is reused from record to record, for any table. */
 struct row {

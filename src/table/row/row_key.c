@@ -165,7 +165,7 @@ static const char *surplus_advice(const struct row_builder *builder, const char 
 
     if (table_def_key_has(builder->def, builder->row->key, alike)) {
         return "Its column has other capitals. Names are case-sensitive: rename the table's "
-               "columns as the fields are written";
+               "columns to match the fields";
     }
     if (change->event != NULL && image != NULL && yyjson_obj_get(image, field) == NULL) {
         return "A transform has added this field to the key. Add such a column to the primary key. "

@@ -81,8 +81,8 @@ void row_refuse_erasing(struct row *row, const char *column)
 /* ---- a key that is wider than the source's ---- */
 
 #define UNKNOWN_PARTITION                                                                          \
-    "the table is partitioned by it, and the event doesn't tell its old value. If no two rows of " \
-    "the source share a record's key, set: "
+    "the table is partitioned by this column, and the event lacks its old value. If no two rows "  \
+    "of the source share a record's key, set: "
 
 static bool builder_key_has(const struct row_builder *builder, size_t column)
 {
@@ -214,10 +214,9 @@ static bool builder_refuse_old_key(struct row_builder *builder, const struct col
                               : UNKNOWN_PARTITION "output.table.partitioned.key = record");
     }
     return row_refuse(builder->row, column->name,
-                      "a column of the table's key that the record's key lacks, and the "
-                      "event doesn't tell its old value. Give the table the primary key "
-                      "that its source has now. For later events, REPLICA IDENTITY FULL in "
-                      "the source helps, too");
+                      "a column of the table's key that the record's key lacks, and the event "
+                      "lacks its old value. Give the table the primary key that its source has "
+                      "now. For later events, REPLICA IDENTITY FULL in the source helps, too");
 }
 
 bool row_builder_check_key(struct row_builder *builder)
@@ -265,14 +264,13 @@ bool row_builder_may_hide_key_change(const struct row_builder *builder)
 
 void row_warn_of_no_row(struct table_def *def)
 {
-    warning_say(
-        WARN_UPDATE_WITHOUT_ROW, def->subject,
-        "%s: an update has found no row with its key, and has added one. If the source's table "
-        "has REPLICA IDENTITY USING INDEX, the update may have changed the key, and the old "
-        "row stays: set REPLICA IDENTITY FULL there. Otherwise the job hasn't got the row's "
-        "insert, as without a snapshot or from a compacted topic. See "
-        "oncesink-troubleshooting(7), When the copy may be wrong",
-        def->name);
+    warning_say(WARN_UPDATE_WITHOUT_ROW, def->subject,
+                "%s: an update has found no row with its key, and has added one. If the source's "
+                "table has REPLICA IDENTITY USING INDEX, the update may have changed the key, and "
+                "the old row stays: set REPLICA IDENTITY FULL there. Otherwise the job never read "
+                "the row's insert: there was no snapshot, say, or the topic is compacted. See "
+                "oncesink-troubleshooting(7), When the copy may be wrong",
+                def->name);
 }
 
 /* With the default REPLICA IDENTITY a key of zero is true, and all other fields are stand-ins. With

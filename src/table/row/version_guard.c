@@ -18,8 +18,8 @@ static char *version_guard_not_lower(const struct column *column, const char *va
 /* ---- versions that may be texts ---- */
 
 #define TWO_LENGTHS                                                                                \
-    "output.table.version: texts of different lengths have no order, nor have such parts between " \
-    "dots. The row has "
+    "output.table.version: texts of different lengths have no order, even if only their parts "    \
+    "between dots differ in length. The row has "
 #define ISO_PATTERN                                                                                \
     "^[0-9]{4}-[0-9]{2}-[0-9]{2}[T ][0-9]{2}:[0-9]{2}:[0-9]{2}([.][0-9]+)?(Z|[+-][0-9:]{2,5})?$"
 

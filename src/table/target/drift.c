@@ -433,11 +433,10 @@ static void drift_note_other_table(struct drift *drift)
     }
     source->has_several_sources = drift->has_changed = true;
     if (!strlist_has(&source->key, CHANGE_ROUTER_FIELD)) {
-        strlist_add(
-            &drift->signs,
-            mem_text("a second source table appears, or the first has another name now. "
-                     "From now on the job sees no migration there, refuses truncates, and repair "
-                     "leaves the table alone"));
+        strlist_add(&drift->signs,
+                    mem_text("a second source table appears, or the first has another name now. "
+                             "From now on the job doesn't notice schema changes there and refuses "
+                             "truncates, and the command repair skips the table"));
     }
 }
 

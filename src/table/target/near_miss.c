@@ -88,12 +88,12 @@ bool near_miss_judge(const struct targets *targets, struct target *target,
         char *name = mapping_column(&scope, field);
         char *quoted = strbuf_quote(name, '"');
 
-        err_set(
-            err, ERR_SETTINGS, 0,
-            "%s has no column for the field %s, and its column %s has no field: the values there "
-            "would be erased or go stale. Set %s. Or run: ALTER TABLE %s RENAME COLUMN %s TO %s;",
-            target->def->name, field, column->name, setting, target->def->root_name,
-            column->sql_name, quoted);
+        err_set(err, ERR_SETTINGS, 0,
+                "%s has no column for the field %s, and no field fills its similar column %s: that "
+                "column's values would be erased or go stale. Set %s. Or run: ALTER TABLE %s "
+                "RENAME COLUMN %s TO %s;",
+                target->def->name, field, column->name, setting, target->def->root_name,
+                column->sql_name, quoted);
         free(quoted);
         free(name);
         free(setting);

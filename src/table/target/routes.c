@@ -146,8 +146,8 @@ static const char *routes_judge_name(const struct targets *targets, const char *
     const char *why = NULL;
 
     if (name == NULL) {
-        return "can't name a table: it must begin with a letter or a digit, and have only those of "
-               "ASCII, blanks and . - / : _";
+        return "can't name a table: it must begin with a letter or a digit, and have only ASCII "
+               "letters, digits, spaces and . - / : _";
     }
     whole = mapping_scope_table(&scope);
     table =
@@ -187,7 +187,9 @@ static const char *routes_judge_new(const struct targets *targets, const char *t
     for (size_t i = 0; i < targets->count; i++) {
         count += targets->items[i]->claim == CLAIM_HELD || targets->items[i]->claim == CLAIM_OPEN;
     }
-    return count < ROUTES_CREATED_MAX ? NULL : "needs a table, and values have named 200 already";
+    return count < ROUTES_CREATED_MAX
+               ? NULL
+               : "needs a new table, but the job creates at most 200 tables for routes";
 }
 
 /* ---- a record ---- */

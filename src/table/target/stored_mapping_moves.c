@@ -113,11 +113,11 @@ static bool moves_check_column(struct moves *moves, const struct column *column,
               moves->catalog->has_values(moves->catalog->arg, def, column, &is_left, err);
 
     if (is_left && is_taken) { /* the catalog wouldn't show whether the ALTER has run */
-        ok = err_set(
-            err, ERR_SETTINGS, 0,
-            "output.table.rename takes the filled column %s of %s from one field, and gives it to "
-            "another. Do that in two starts: first give its field a column with a new name",
-            column->name, def->name);
+        ok = err_set(err, ERR_SETTINGS, 0,
+                     "output.table.rename takes the filled column %s of %s from one field, and "
+                     "gives it to another. Do that in two starts of the job: first map the old "
+                     "field to a new column name",
+                     column->name, def->name);
     } else if (is_left) {
         strlist_add_once(
             &moves->statements,
@@ -137,11 +137,11 @@ static bool moves_add_table(struct moves *moves, const struct target *old, const
     const char *name = now->sql_name + (now->schema == NULL ? 0 : strlen(now->schema) + 1);
 
     if (moves->def->form != 0 && !moves->def->dialect->is_ledger) {
-        return err_set(
-            err, ERR_SETTINGS, 0,
-            "the new mapping would rename the table %s. But the job knows only by that name "
-            "that it keeps an older form: use output.table.rename for its columns",
-            old->name);
+        return err_set(err, ERR_SETTINGS, 0,
+                       "the new mapping would rename the table %s. But the table keeps an older "
+                       "form of keys or values, which the job has recorded under that name. Keep "
+                       "the table's name, and use output.table.rename for its columns",
+                       old->name);
     }
     if (strcmp(old->sql_name + old_prefix, name) != 0) {
         strlist_add_once(
@@ -341,7 +341,8 @@ static bool moves_check_others(const struct moves *moves, const struct target *o
     return coming == NULL || /* the catalog wouldn't show whether the ALTER has run */
            err_set(err, ERR_SETTINGS, 0,
                    "the new mapping takes the filled table %s from the topic '%s', and gives it to "
-                   "'%s'. Do that in two starts: first give the tables names that are new",
+                   "'%s'. Do that in two starts of the job: first give the tables names that "
+                   "aren't in use",
                    old->name, moves->topic, coming);
 }
 
@@ -488,11 +489,11 @@ static bool stored_check_pasted(const char *list, const char *stored, struct err
     const bool ok =
         added == NULL || lost == NULL || strstr(added, ".$.") == NULL ||
         strstr(lost, ".$.") == NULL ||
-        err_set(
-            err, ERR_SETTINGS, 0,
-            "output.table.exclude has gained %.100s, and lost %.100s, as after pasting one "
-            "line over another. To remove an entry, do that in a start of its own. Otherwise %s",
-            added, lost, mapping_advice("exclude", list, ERR_TEXT_MAX / 2, "%s", lost).text);
+        err_set(err, ERR_SETTINGS, 0,
+                "output.table.exclude has gained %.100s, and lost %.100s, as after pasting one "
+                "line over another. To remove an entry, start the job once with only that change. "
+                "Otherwise %s",
+                added, lost, mapping_advice("exclude", list, ERR_TEXT_MAX / 2, "%s", lost).text);
 
     free(lost);
     free(added);

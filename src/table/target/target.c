@@ -415,13 +415,12 @@ static bool target_check_sharing(const struct targets *targets, struct target *t
                    target->topics.items[0], target->topics.items[1], target->name);
         return true;
     }
-    return err_set(
-        err, ERR_SETTINGS, 0,
-        "output.table = %s gives the topics '%s' and '%s' the same table, %s. Give them a job "
-        "each, with another output.table; if they shall share it, write its name in "
-        "output.table",
-        targets->config->output_table, target->topics.items[0], target->topics.items[1],
-        target->name);
+    return err_set(err, ERR_SETTINGS, 0,
+                   "output.table = %s gives the topics '%s' and '%s' the same table, %s. Give each "
+                   "topic its own job, with another output.table. If the topics should share the "
+                   "table, write the table's name in output.table",
+                   targets->config->output_table, target->topics.items[0], target->topics.items[1],
+                   target->name);
 }
 
 /* ERR_SETTINGS: the table lacks the column of soft deletes, and won't get it. */
@@ -439,9 +438,9 @@ static bool target_check_deleted(const struct table_def *def, const struct table
          table_def_column_alike(def, name) == NULL;
     if (!ok) {
         err_set(err, ERR_SETTINGS, 0,
-                "output.table.deletes = mark: the table %s can't get a column %s. It has one with "
-                "other capitals, or is full, or the name is reserved: set "
-                "output.table.deleted.column",
+                "output.table.deletes = mark: the table %s can't get a column %s. The table has "
+                "that name with other capitals, or has too many columns, or the name is reserved. "
+                "To choose another name, set output.table.deleted.column",
                 def->name, name);
     } else if (!settings->create_columns) {
         char *statement = ddl_statement(&ddl, def, def->name, def->dialect);
@@ -527,7 +526,10 @@ bool target_check(struct targets *targets, struct target *target, struct err *er
     }
     return takes_something ||
            err_set(err, ERR_SETTINGS, 0,
-                   "output.table: the table %s has no column that a record could fill", def->name);
+                   "output.table: the table %s has no column that a record could fill: the "
+                   "database generates all its columns, or it has none. Add columns for the "
+                   "records' fields, or name another table",
+                   def->name);
 }
 
 void target_begin_run(struct target *target)

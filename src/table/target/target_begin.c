@@ -12,8 +12,8 @@
 
 #define HAS_TRIGGER                                                                                \
     "%s has a row trigger or a rule, which may change what Debezium has sent; see "                \
-    "oncesink-debezium(7), Foreign keys and triggers. If it is meant for the copy, write ENABLE "  \
-    "ALWAYS for DISABLE"
+    "oncesink-debezium(7), Foreign keys and triggers. If it should run on the copy, replace "      \
+    "DISABLE with ENABLE ALWAYS"
 
 bool target_blame(const struct target *target, struct err *err)
 {
@@ -115,12 +115,13 @@ static bool topic_check_side_effects(struct targets *targets, const struct topic
 
     /* Nothing orders the events of two topics across batches. */
     if (replica != NULL && parent != NULL && parent->def != NULL) {
-        return err_set(err, ERR_SETTINGS, 0,
-                       "a delete in %s cascades to %s (ON DELETE), and the job fills both. A "
-                       "parent's delete that it reads late would hit newer rows of the child. The "
-                       "source sends the child's changes itself; see oncesink-debezium(7), Foreign "
-                       "keys and triggers. Drop that foreign key, or %s",
-                       parent->def->name, target->def->name, replica);
+        return err_set(
+            err, ERR_SETTINGS, 0,
+            "a delete in %s cascades to %s (ON DELETE), and the job fills both. If the job reads a "
+            "parent's delete late, the cascade would delete newer child rows. The source sends the "
+            "child's changes itself; see oncesink-debezium(7), Foreign keys and triggers. Drop "
+            "that foreign key, or %s",
+            parent->def->name, target->def->name, replica);
     }
     if (disabling == NULL || !drift_is_known(&topic->drift)) {
         return true;
@@ -159,8 +160,8 @@ static void warn_of_cascade(const struct table_def *child, const struct table_de
                             bool has_mysql)
 {
     warning_say(WARN_CASCADE, child->subject,
-                "a delete in %s cascades to %s (ON DELETE), and the job fills both. If it reads "
-                "a parent's delete late, that hits newer rows of the child. %s; see "
+                "a delete in %s cascades to %s (ON DELETE), and the job fills both. If the job "
+                "reads a parent's delete late, the cascade deletes newer child rows. %s; see "
                 "oncesink-debezium(7), Foreign keys and triggers",
                 parent->name, child->name,
                 has_mysql

@@ -190,9 +190,9 @@ static bool target_check_schema_field(const struct targets *targets, const struc
     }
     return row_refuse_table(
         row,
-        "%s has no column for the field schema: of a value with only schema and "
-        "payload, the payload is the row. To keep the whole value, add a column "
-        "kafka_value. To leave the field out, %s",
+        "%s has no column for the field schema: if a value has only the fields schema and payload, "
+        "the job stores just the payload. To keep the whole value, add a column kafka_value. To "
+        "leave the field out, %s",
         def->name,
         advice_of_field(targets, target, change, "exclude", settings->exclude, "schema").text);
 }
@@ -286,8 +286,8 @@ static void advice_add_columns(struct buffer *advice, const struct target *targe
 
     if (fields->has_impossible) {
         strbuf_add(advice,
-                   "Not each of them can have a column of its name: it is taken, or the "
-                   "table is full. output.table.rename gives a field another name. %s",
+                   "Some of these fields can't get a column: the name is taken, or the table is "
+                   "full. output.table.rename gives a field another name. %s",
                    def->dialect->column_rules);
         return;
     }

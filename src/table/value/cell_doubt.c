@@ -119,8 +119,8 @@ static const char *doubt_offset(const struct cell_reading *reading, struct bytes
     }
     return doubt_ask_for_type(
         reading,
-        "a key or version with an offset from UTC, for a column without a time "
-        "zone. To keep its clock, as stored rows have it (else timestamp), set",
+        "a key or version with an offset from UTC, for a column without a time zone. To drop the "
+        "offset, as in the stored rows (else use timestamp), set",
         "local-timestamp-millis");
 }
 
@@ -283,8 +283,8 @@ static const char *doubt_type(const struct cell_reading *reading, const struct f
     if (reading->is_derived && logical_type_has_wrong_unit(type, reading->field.json) &&
         !change_is_from_postgres(reading->rules->change)) {
         return doubt_ask_for_type(reading,
-                                  "the unit that the column's precision tells gives an unlikely "
-                                  "time. For nanoseconds (else -millis or -micros), set",
+                                  "the job took the unit from the column's precision, and got an "
+                                  "unlikely time. For nanoseconds (else -millis or -micros), set",
                                   type->kind == FIELD_TIME ? "time-nanos"
                                                            : "local-timestamp-nanos");
     }

@@ -17,8 +17,8 @@ enum { LIST_DEPTH_MAX = 6 }; /* PostgreSQL's arrays have no more dimensions */
 
 /* Why a time has two readings. coerce_value puts the reason in the time's place. */
 static const char NO_UNIT[] = "a number without a unit. Convert it to a time in your SQL";
-static const char NO_ORDER[] = "the day or the month may come first. For the day (else MDY), add "
-                               "to output.database: options=-cDateStyle%3DDMY";
+static const char NO_ORDER[] = "the day or the month may come first. If the day comes first (else "
+                               "write MDY), add to output.database: options=-cDateStyle%3DDMY";
 static const char NO_ZONE[] = "a time without a zone, and the server isn't on UTC. For UTC (else "
                               "the zone's name), add to output.database: options=-cTimeZone%3DUTC";
 static const char TWO_ZONES[] = "its zone's name has several meanings. Send an offset such as "
