@@ -270,6 +270,7 @@ class Copies(Life):
     def ways_out(self):
         return {"mend the name in input.topics": lambda service, message: None,     # the next start has other names
                 "How one goes on alone": lambda service, message: self.one_takes_all(service),
+                "To return to a single process": lambda service, message: self.one_takes_all(service),
                 "create it again with as many partitions": self.create_again,
                 "use that ledger": self.use_that_ledger,
                 "run it once alone with that ledger": self.finish_alone}

@@ -442,8 +442,8 @@ static void a_table_may_have_more_columns_than_the_text(void **state)
     assert_int_equal(ask_integer(&place, "SELECT sum(a * c) FROM t WHERE b IS NULL OR a <> 2"), 30);
     tell(&place, "CREATE TABLE u (a INT, b TEXT, \"it's\" INT NOT NULL)");
     assert_says(try_it("CREATE TABLE u (a INT)", VALUES("1")),
-                "the table u has one more column, it's, which can't be empty: add it to the text, "
-                "or drop it: sqlite3 /");
+                "the table u has one more column, it's, which can't be empty: add it to the "
+                "CREATE TABLE statement, or drop it: sqlite3 /");
 }
 
 /* As after DROP TABLE. */

@@ -314,7 +314,7 @@ def test_a_resumed_connector_stops_the_running_job_which_names_the_doubled_recor
         assert takeover.job.wait(WAIT_S_MAX) == 77
         visit(60)       # only the connector does
 
-        ranges, = re.findall(r"Both it and the job may have written offsets (.*?)\. ", takeover.log_path.read_text())
+        ranges, = re.findall(r"Both that group and the job may have written offsets (.*?)\. ", takeover.log_path.read_text())
         named = {(int(partition), offset) for first, last, partition in re.findall(rf"(\d+) to (\d+) of '{VISITS}'\[(\d)\]", ranges)
                  for offset in range(int(first), int(last) + 1)}
         records = topics("fetch", isolation="read_committed", to={VISITS: capture.ends()[VISITS]})["records"]

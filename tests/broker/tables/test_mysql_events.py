@@ -168,7 +168,7 @@ def test_a_time_in_another_unit_than_its_column_tells_needs_an_entry(new_job, da
     case.feed(({"id": 1}, event(None, row, "sqlserver")))
     for entry in "ns:local-timestamp-nanos", "ms:local-timestamp-millis":
         case.until_end(77)
-        assert f"{entry[:2]}: the unit that the column's precision tells" in case.service.log()
+        assert f"{entry[:2]}: the job took the unit from the column's precision" in case.service.log()
         case.service.settings["output.table.types"] += f", {entry}"
     case.until_end()
     assert database.rows("SELECT ns, us, ms FROM t") == [tuple(f"2026-12-24T13:45:00.{each}" for each in (123457, 123456, 123))]

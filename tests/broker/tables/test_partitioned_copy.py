@@ -178,7 +178,7 @@ def test_a_member_with_its_old_ledger_tells_the_others_the_key(new_copy, databas
     leave_as(release, case, database)
     assert key_in_use(case, database) == key
     lose_ledger(case)
-    assert key_in_use(case, database) == key and "nothing tells" not in case.service.log()
+    assert key_in_use(case, database) == key and "cannot determine which key" not in case.service.log()
 
 
 @pytest.mark.parametrize("row", ["{}", '{"partitioned_key": "unknown", "tables": [{"topic": "in", "oid": 1}]}'], ids=["of 0.5", "of 0.6"])

@@ -310,7 +310,7 @@ def test_a_job_goes_from_alone_to_shared_and_back(new_job, database, topics):
         assert service.run(failpoint="database-after-commit:kill") == -9, service.log_tail()
         service.settings.update(alone)
         job.until_end(77)
-        assert "isn't level" in service.log(), service.log_tail()
+        assert "disagree about the progress" in service.log(), service.log_tail()
         lose_ledger(service)
         service.settings.update(POD)
         job.until_end()
