@@ -30,7 +30,7 @@ struct advice advice_command(const char *format, ...) __attribute__((format(prin
 
 /* The end of a message about a batch in doubt of which nothing tells, and its two values. */
 #define ADVICE_RESOLVE                                                                             \
-    "To send it again, which may duplicate records: %s; to take it for delivered, which may lose " \
+    "To send it again, which may duplicate records: %s; to treat it as delivered, which may lose " \
     "them: %s"
 #define ADVICE_RESOLVE_COMMANDS                                                                    \
     advice_command("resolve --assume missing").text,                                               \

@@ -130,7 +130,7 @@ static void need(struct check *check, enum side side, const char *what, const ch
 /* For the default topic of SQL. */
 static void warn_of_acl(struct check *check, const char *operation, const char *topic)
 {
-    check_warn(check, "rows that name no other topic need an ACL: %s",
+    check_warn(check, "if the SQL sends rows to this default topic, the job needs an ACL: %s",
                config_tools_grant(check->config, SIDE_OUTPUTS, operation, "topic", topic).text);
 }
 
@@ -144,9 +144,8 @@ static void check_rights(struct check *check, enum side side, const struct topic
         need(check, side, "write to it", "Write", "topic", info->topic);
     }
     if (!info->configured) {
-        check_warn(check,
-                   "its settings aren't told (ACL DescribeConfigs): retention, compaction and "
-                   "sizes weren't looked at");
+        check_warn(check, "its settings can't be read (ACL DescribeConfigs): retention, compaction "
+                          "and sizes weren't checked");
     }
 }
 
@@ -292,9 +291,8 @@ static void check_target(struct check *check, bool is_copy, const char *topic,
     check_rights(check, SIDE_OUTPUTS, to);
     compare(check, from, to);
     if (to->configured && to->compacted && !fills_alone(check, from, to, is_copy)) {
-        check_warn(check,
-                   "is compacted, and has records of several input partitions: it may lose some "
-                   "that a recovery looks for");
+        check_warn(check, "is compacted, and has records of several input partitions: compaction "
+                          "may remove records that the job looks for after a crash");
     }
 }
 
@@ -418,7 +416,8 @@ static void check_ledger_topic(struct check *check)
         check_rights(check, SIDE_OUTPUTS, &look.info);
     }
     if (look.info.replicas == 1) {
-        check_warn(check, "it has one replica: that broker's disk must not be lost with this one");
+        check_warn(check, "it has one replica: the ledger is lost if that broker's disk and this "
+                          "machine's disk both fail");
     }
     check_standby_group(check, topic);
 }

@@ -209,7 +209,8 @@ static bool check_losses(struct check *check, struct ledger *ledger, struct err 
         return false;
     }
     for (size_t i = 0; i < count; i++) {
-        check_fault(check, "output '%s'[%" PRId32 "] has lost records. To go on without them: %s",
+        check_fault(check,
+                    "output '%s'[%" PRId32 "] has lost records. To continue without them: %s",
                     losses[i].topic, losses[i].partition, advice_command("accept-loss").text);
     }
     free(losses);
@@ -226,8 +227,8 @@ static void check_first_start(struct check *check)
         return;
     }
     check_warn(check,
-               "the job will stop if its outputs have had records, or if its SQL names topics: it "
-               "can't tell then whether it has run before. If it hasn't: %s",
+               "the job will stop if its outputs have had records, or if its SQL names topics: the "
+               "job then cannot determine whether it has run before. If it has never run: %s",
                advice_command("reconcile --yes").text);
 }
 

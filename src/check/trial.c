@@ -183,7 +183,7 @@ static bool add_record(struct trial *trial, const struct record_line *line, stru
         return refuse_line(trial, err, "its `topic` isn't in input.topics");
     }
     if (partition >= PARTITIONS_MAX) {
-        return refuse_line(trial, err, "its `partition` can't be");
+        return refuse_line(trial, err, "its `partition` is too large");
     }
     record.range = (uint32_t)range_of(trial, (uint32_t)input, (int32_t)partition);
     range = &trial->batch.ranges[record.range];

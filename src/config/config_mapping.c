@@ -273,10 +273,11 @@ bool config_mapping_check(const struct config *config, struct err *err)
     if (table->hash_secret != NULL &&
         (access(table->hash_secret, F_OK) == 0 || strncmp(table->hash_secret, "file:", 5) == 0 ||
          strncmp(table->hash_secret, "env:", 4) == 0)) {
-        return err_set(err, ERR_SETTINGS, 0,
-                       "%s: output.table.hash.secret names the secret's place, and anybody could "
-                       "guess that name. Write ${file:PATH} or ${env:NAME}",
-                       config_row_origin(config, "output.table.hash.secret"));
+        return err_set(
+            err, ERR_SETTINGS, 0,
+            "%s: output.table.hash.secret looks like the name of a file or variable, but this "
+            "guessable text itself would be the secret. Write ${file:PATH} or ${env:NAME}",
+            config_row_origin(config, "output.table.hash.secret"));
     }
     return check_deletes(config, err) && check_types(config, err) &&
            check_entries(config, "output.table.rename", table->rename, err) &&

@@ -26,7 +26,7 @@ static const char *quotes_describe(const char *text, bool is_secret)
         return "is in quotation marks, which belong to the value: leave them out";
     }
     if (strstr(text, " #") != NULL) {
-        return "has ' #' in it, which belongs to the value: a comment has a line of its own";
+        return "has ' #' in it, which belongs to the value: put a comment on a line of its own";
     }
     if (begin != text || end != text + size) {
         return "has a blank at an end, or what looks like one, which belongs to the value: delete "

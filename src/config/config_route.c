@@ -113,10 +113,10 @@ bool config_route_check(const struct config *config, struct err *err)
     if (config->table.route == NULL) {
         return (place == NULL && config->table.route_values == NULL &&
                 config->table.route_others == ROUTE_OTHERS_BAD) ||
-               err_set(err, ERR_SETTINGS, 0,
-                       "{route} and the settings for routes need output.table.route, which says "
-                       "where a record tells its type: a path such as $.type, header:NAME, or "
-                       "schema");
+               err_set(
+                   err, ERR_SETTINGS, 0,
+                   "{route} and the settings for routes need output.table.route, which says where "
+                   "a record has its type: a path such as $.type, header:NAME, or schema");
     }
     fault = route_find_fault(config, place);
     if (fault != NULL) {

@@ -117,9 +117,8 @@ bool config_topics_check(const struct config *config, struct err *err)
         if (bsearch(&errors.items[i], outputs.items, outputs.count, sizeof(*outputs.items),
                     text_compare) != NULL) {
             sound = err_set(err, ERR_SETTINGS, 0,
-                            "%s: error.topic and output.topic are both '%s': what was refused "
-                            "would mix with what "
-                            "was delivered",
+                            "%s: error.topic and output.topic are both '%s': dead letters would "
+                            "mix with the delivered records",
                             config_row_origin(config, "error.topic"), errors.items[i]);
         }
     }
@@ -127,7 +126,7 @@ bool config_topics_check(const struct config *config, struct err *err)
         config->delivery != DELIVERY_TRANSACTIONAL) {
         sound = err_set(err, ERR_SETTINGS, 0,
                         "%s: output.provenance=none is for delivery.mode=transactional only, where "
-                        "Kafka tells what is there; use headers",
+                        "Kafka's transactions show what was delivered; use headers",
                         config_row_origin(config, "output.provenance"));
     }
     sound = sound && check_positions(config, err);
@@ -190,8 +189,8 @@ bool config_topics_check_sending(const struct config *config, struct err *err)
     return config->ledger_topic == NULL || config->delivery == DELIVERY_TRANSACTIONAL ||
            err_set(err, ERR_SETTINGS, EINVAL,
                    "%s: ledger.topic needs delivery.mode = transactional, since the job writes to "
-                   "topics: only a transaction stops a replaced machine that wakes up. Their "
-                   "consumers then need isolation.level=read_committed",
+                   "topics: only a transaction can fence the old process after a failover. The "
+                   "consumers of these topics then need isolation.level=read_committed",
                    config_row_origin(config, "ledger.topic"));
 }
 
@@ -204,11 +203,12 @@ static const char *ledger_topic_fault(const struct config *config)
         return "must be a topic's name: letters, digits, '.', '_' and '-'";
     }
     if (config->group_share) {
-        return "can't go with group.share = true: a shared job loses nothing with its ledger";
+        return "can't go with group.share = true: a shared job needs no copy of its ledger, since "
+               "a lost ledger loses no progress";
     }
     if (config->two_clusters) {
         return "can't go with output.bootstrap.servers: no transaction reaches that cluster, so "
-               "nothing stops a replaced machine that wakes up";
+               "the old process could still write there after a failover";
     }
     if (strlist_has(&config->input_topics, topic)) {
         return "is in input.topics too: give it another name";

@@ -248,10 +248,10 @@ static bool refuse_choice(struct encoder *out, const struct avro_part *one,
                           const struct avro_part *other)
 {
     out->is_final = true;
-    return FAULT(
-        out,
-        "may be %s or %s, and its JSON doesn't tell: name the type, as in json_object('%s', …)",
-        avro_type_name(one->type), avro_type_name(other->type), avro_type_name(one->type));
+    return FAULT(out,
+                 "may be %s or %s, and its JSON doesn't show which: name the type, as in "
+                 "json_object('%s', …)",
+                 avro_type_name(one->type), avro_type_name(other->type), avro_type_name(one->type));
 }
 
 /* The branches that the input had for this value: returns how many of the two it has filled. What
@@ -468,7 +468,7 @@ static bool encode_either(const struct avro *avro, yyjson_val *json, yyjson_val 
     struct err as_text_too;
 
     if (was_text && was_json) {
-        return err_set(err, ERR_CONTENT, 0, "may be %s or %s, and its text doesn't tell",
+        return err_set(err, ERR_CONTENT, 0, "may be %s or %s, and its text doesn't show which",
                        avro_type_name(as_text[0]->type), avro_type_name(as_json[0]->type));
     }
     if (was_json) {

@@ -219,7 +219,7 @@ static enum verdict check_multiple(struct check *check, const struct rule *rule,
 
     if (step > 0 && fabsl(remainderl(number_value(value), step)) >
                         (is_exact ? 0 : 2 * DBL_EPSILON * fabsl(number_value(value)))) {
-        return refuse_by(check, rule, "is no such multiple");
+        return refuse_by(check, rule, "is not a multiple of the required number");
     }
     return FITS;
 }
@@ -384,7 +384,7 @@ static enum verdict check_not(struct check *check, const struct rule *rule, yyjs
     enum verdict verdict = check_quietly(check, rule->says, value);
 
     if (verdict == FITS) {
-        return refuse_by(check, rule, "is such a value");
+        return refuse_by(check, rule, "is a forbidden value");
     }
     return verdict == REFUSED ? FITS : UNSURE;
 }

@@ -350,7 +350,8 @@ static bool find_fields(struct decoder *decoder, const struct proto_message *mes
                  (slot->several && !field->repeated)) &&
                 !(decoder->options & DECODED_MERGES)) {
                 return err_set(decoder->err, ERR_CONTENT, 0,
-                               "the field '%s' of %s has a further value: in the schema, %s",
+                               "the field '%s' of %s has a further value, where only one is "
+                               "allowed: in the schema, %s",
                                field->name, message->name,
                                slot->several ? "make it repeated" : "take it out of its oneof");
             }

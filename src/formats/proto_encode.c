@@ -491,8 +491,8 @@ bool proto_encode(const struct proto_message *message, const char *json, size_t 
 
     if (doc == NULL) {
         return err_set(err, ERR_CONTENT, 0,
-                       "a %s is made of JSON, and this is none: %s at byte %zu", message->name,
-                       fault.msg, fault.pos);
+                       "a %s must be given as JSON, and this isn't JSON: %s at byte %zu",
+                       message->name, fault.msg, fault.pos);
     }
     ok = put_message(&encoder, &top, yyjson_doc_get_root(doc), 1);
     if (!ok) {

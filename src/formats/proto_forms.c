@@ -90,7 +90,7 @@ void proto_put_value_number(struct buffer *json, uint64_t bits)
 bool proto_refuse_bytes(const struct proto_message *message, struct err *err)
 {
     return err_set(err, ERR_CONTENT, 0,
-                   "the bytes are no %s: they are truncated, damaged, or another message",
+                   "the bytes are not a valid %s: they are truncated, damaged, or another message",
                    message->name);
 }
 

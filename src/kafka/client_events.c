@@ -60,13 +60,13 @@ static void on_error(rd_kafka_t *client, int code_number, const char *reason, vo
         log_line(code == RD_KAFKA_RESP_ERR__GAPLESS_GUARANTEE || code == RESEND_GUARD_ENDED
                      ? LOG_DEBUG
                      : LOG_WARNING,
-                 "%s: fatal for this handle: %s: %s", rd_kafka_name(client),
+                 "%s: fatal for this Kafka client: %s: %s", rd_kafka_name(client),
                  rd_kafka_err2name(code), text);
     } else if (news) {
-        log_warning("%s: %s; trying again%s", rd_kafka_name(client), text,
-                    login ? ", also with what is new in the files of secrets (SIGHUP reads the "
-                            "settings again)"
-                          : "");
+        log_warning(
+            "%s: %s; trying again%s", rd_kafka_name(client), text,
+            login ? ", with any changes in the files of secrets (SIGHUP reads the settings again)"
+                  : "");
     }
 }
 

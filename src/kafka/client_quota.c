@@ -53,7 +53,7 @@ static void on_throttle(rd_kafka_t *client, const char *broker, int32_t broker_i
     }
     logged_ms[writes] = now_ms;
     log_warning("%s: broker %s makes this job wait for %d ms, because it %s more than a quota "
-                "allows; the job goes on as fast as the quota lets it. To see the quotas: "
+                "allows; the job continues as fast as the quota allows. To see the quotas: "
                 "kafka-configs.sh --bootstrap-server %s --describe --entity-type clients (or "
                 "users, or both). The one to raise is %s, or request_percentage",
                 rd_kafka_name(client), broker, wait_ms, writes ? "writes" : "reads", broker,

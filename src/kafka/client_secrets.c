@@ -21,7 +21,9 @@ void client_secrets_read_tls(const struct config *config)
     struct err err;
 
     if (!client_renew_tls(config, false, &count, &err)) {
-        log_warning("the keys and certificates for Kafka stay as they were: %s", err.text);
+        log_warning(
+            "cannot reload the keys and certificates for Kafka, so they stay as they were: %s",
+            err.text);
         if (err.kind == ERR_TEMPORARY) { /* the files aren't why */
             return;
         }

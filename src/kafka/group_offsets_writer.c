@@ -152,8 +152,9 @@ static bool mark_judge(struct group_offsets *writer, struct err *err)
              strcmp(they->incarnation, we->incarnation) != 0)) {
             return err_set(
                 err, ERR_DECISION, 0,
-                "group '%s' at %s[%" PRId32 "] carries the mark of ledger %.12s, start "
-                "%s, batch %" PRId64 "; we are ledger %.12s, start %s: %s%s",
+                "group '%s' at %s[%" PRId32
+                "] has an offset committed by ledger %.12s, start %s, batch %" PRId64
+                "; this process has ledger %.12s, start %s: %s%s",
                 writer->group, old->topic, old->partition, they->uuid, they->incarnation,
                 they->batch, we->uuid, we->incarnation,
                 strcmp(they->uuid, we->uuid) != 0
@@ -163,10 +164,10 @@ static bool mark_judge(struct group_offsets *writer, struct err *err)
         }
         if (they->batch > we->batch) {
             return err_set(err, ERR_DECISION, 0,
-                           "group '%s' at %s[%" PRId32 "] carries the mark of batch %" PRId64
-                           ", we have settled %" PRId64
-                           ": this ledger is older than the group; start with the newest, or bring "
-                           "this one up to date: %s",
+                           "group '%s' at %s[%" PRId32 "] has the offsets of batch %" PRId64
+                           ", but the ledger ends at batch %" PRId64
+                           ": this ledger is older than the group; start with the newest ledger, "
+                           "or bring this one up to date: %s",
                            writer->group, old->topic, old->partition, they->batch, we->batch,
                            advice_command("reconcile").text);
         }
@@ -211,7 +212,8 @@ static bool try_later(struct group_offsets *writer, struct err *err)
     }
     if (now_ms - writer->told_ms >= TELL_EVERY_MS || writer->told_ms == 0) {
         writer->told_ms = now_ms;
-        log_warning("mark of batch %" PRId64 ": %s; %s", writer->mark.batch, err->text,
+        log_warning("cannot commit the group's offsets of batch %" PRId64 ": %s; %s",
+                    writer->mark.batch, err->text,
                     writer->occupied ? "trying again until the group is free" : "trying again");
     }
     writer->state = writer->occupied ? WRITER_IDLE : WRITER_DUE;

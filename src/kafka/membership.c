@@ -419,11 +419,12 @@ static bool check_fenced(struct membership *membership, bool *lost_out, struct e
                        membership->group);
             membership->fenced_ms = now_ms;
         } else {
-            return err_set(err, ERR_LOCKED, (int)code,
-                           "this process has lost its place in the group '%s' twice within a "
-                           "minute. Brokers in trouble can cause that, and so can a process with a "
-                           "copy of the ledger %s. If there is none, start this one again",
-                           membership->group, membership->config->ledger_path);
+            return err_set(
+                err, ERR_LOCKED, (int)code,
+                "this process has lost its place in the group '%s' twice within a minute (it was "
+                "fenced). The cause is a broker problem, or another process with a copy of the "
+                "ledger %s. If no such process runs, start this one again",
+                membership->group, membership->config->ledger_path);
         }
         membership->fenced = *lost_out = true;
         return true;

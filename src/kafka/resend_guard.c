@@ -65,8 +65,8 @@ static void resend_guard_judge(const struct resend_guard *resend_guard, rd_kafka
         return;
     }
     snprintf(reason, sizeof(reason),
-             "a request for %.270s may be written (%s), and brokers may not recognise records with "
-             "such old timestamps again (producer.id.expiration.ms)",
+             "a request for %.270s may be written already (%s), and brokers may not detect "
+             "duplicates of records with such old timestamps (producer.id.expiration.ms)",
              output, rd_kafka_err2str(doubt));
     rd_kafka_test_fatal_error(producer, RESEND_GUARD_ENDED, reason);
 }

@@ -143,13 +143,14 @@ bool start_group_is_ahead(rd_kafka_t *admin, const struct config *config,
     for (size_t i = 0; ok && !is_ahead && i < count; i++) {
         is_ahead = items[i].offset > next[i].offset;
         if (is_ahead) {
-            err_set(why, ERR_DECISION, 0,
-                    "input.start counts only at the job's first start. Group '%s' is at offset "
-                    "%" PRId64 " of '%s'[%" PRId32 "] now, and the job at %" PRId64
-                    ": both read the records between. Stop that group's consumers or the job, and "
-                    "look for duplicates",
-                    config->start_group, items[i].offset, items[i].topic, items[i].partition,
-                    next[i].offset);
+            err_set(
+                why, ERR_DECISION, 0,
+                "input.start counts only at the job's first start. Group '%s' is at offset %" PRId64
+                " of '%s'[%" PRId32 "] now, and the job at %" PRId64
+                ": both read the records between these offsets. Stop that group's consumers or the "
+                "job, and look for duplicates",
+                config->start_group, items[i].offset, items[i].topic, items[i].partition,
+                next[i].offset);
         }
     }
     free(items);
@@ -161,7 +162,7 @@ bool start_group_check_foreign(const struct config *config, struct err *err)
     return config->database == NULL || config_row_is_set(config, "auto.offset.reset") ||
            err_set(err, ERR_DECISION, 0,
                    "the job is new, but its group '%s' has offsets of another program, which may "
-                   "have filled the tables. To go on at these offsets, give the job another "
+                   "have filled the tables. To continue at these offsets, give the job another "
                    "group.id, and set input.start = group:%s. To overwrite them and read all "
                    "records, set input.start = earliest",
                    config->group_id, config->group_id);

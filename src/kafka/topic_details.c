@@ -104,7 +104,7 @@ static void warn_of_request(struct topic_metadata *metadata, const char *why)
 {
     if (!metadata->warned_of_request) {
         metadata->warned_of_request = true;
-        log_warning("the topics' ids or settings can't be asked: %s; until a later request is "
+        log_warning("the topics' ids or settings can't be read: %s; until a later request is "
                     "answered, the job may miss a recreated topic, compaction or short retention",
                     why);
     }
@@ -115,10 +115,10 @@ static void warn_of_topic(struct topic_metadata *metadata, const char *what,
 {
     if (!metadata->warned_of_topic) {
         metadata->warned_of_topic = true;
-        log_warning("the %s of topic '%s' can't be asked: %s; a recreated topic, compaction and "
-                    "short retention go unnoticed. Check the ACLs Describe and DescribeConfigs on "
-                    "the topic",
-                    what, info->topic, why);
+        log_warning(
+            "the %s of topic '%s' can't be read: %s; a recreated topic, compaction and short "
+            "retention go unnoticed. Check the ACLs Describe and DescribeConfigs on the topic",
+            what, info->topic, why);
     }
 }
 

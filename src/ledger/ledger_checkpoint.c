@@ -109,12 +109,12 @@ void ledger_tell_reader(struct ledger *ledger, char text[LEDGER_READER_SIZE])
     if (pid > 0) {
         snprintf(text, LEDGER_READER_SIZE,
                  "process %" PRId64 " has had a read transaction open on it for long, so its WAL "
-                 "can't be emptied: end it there, or: kill %" PRId64,
+                 "can't be emptied: end that transaction, or: kill %" PRId64,
                  pid, pid);
     } else if (pid < 0) {
         snprintf(text, LEDGER_READER_SIZE,
                  "another program has had a read transaction open on it for long, so its WAL can't "
-                 "be emptied: end it there");
+                 "be emptied: end that transaction");
     }
 }
 
@@ -211,10 +211,10 @@ void ledger_checkpoint_last(struct ledger *ledger)
         }
         sqlite3_sleep(LAST_PAUSE_MS); /* a short query is no reason to warn */
     }
-    log_warning(
-        "ledger %s: its newest changes are only in the -wal file beside it, as when another "
-        "program has a transaction open. Close that program before you copy or move the file",
-        ledger->path);
+    log_warning("ledger %s: its newest changes are only in the -wal file beside it, probably "
+                "because another program has a transaction open. Close that program before you "
+                "copy or move the file",
+                ledger->path);
 }
 
 /* SQLITE_CHECKPOINT_TRUNCATE would need no commit. But when another program has the write lock, it

@@ -269,10 +269,13 @@ static bool restore_check(const struct ledger_restore *restore, const struct led
     const bool ok = ledger_file_look(restore->made, head->job, false, &made, err);
 
     file_delete(restore->made, 1);
-    return ok && ((made.state == LOCAL_SOUND && strcmp(made.uuid, head->uuid) == 0 &&
-                   strcmp(made.timeline.id, head->timeline.id) == 0 &&
-                   made.timeline.commits == head->timeline.commits) ||
-                  err_set(err, ERR_LEDGER, 0, "its pages aren't the ledger that its head names"));
+    return ok &&
+           ((made.state == LOCAL_SOUND && strcmp(made.uuid, head->uuid) == 0 &&
+             strcmp(made.timeline.id, head->timeline.id) == 0 &&
+             made.timeline.commits == head->timeline.commits) ||
+            err_set(
+                err, ERR_LEDGER, 0,
+                "the pages in ledger.topic don't match the ledger version that the topic names"));
 }
 
 static bool restore_make_room(const struct ledger_restore *restore, struct err *err)
@@ -287,8 +290,8 @@ static bool restore_make_room(const struct ledger_restore *restore, struct err *
     folder = file_beside(restore->path, AWAY_PREFIX "XXXXXX");
     ok = file_move_into(restore->path, folder, err);
     if (ok) {
-        log_warning("ledger %s is stale or damaged, and is now in %s. Folders of this kind "
-                    "there: %d; delete them when nobody needs them",
+        log_warning("ledger %s is stale or damaged, and is now in %s. Folders with such old "
+                    "ledgers there: %d; delete them when nobody needs them",
                     restore->path, folder, file_count_away(restore->folder));
     }
     free(folder);

@@ -71,7 +71,7 @@ static bool outbox_replace(struct ledger *ledger, size_t records, const void *bl
     if (ok && (sqlite3_blob_open(ledger->db, "main", "oncesink_outbox", "data", 1, 1, &handle) !=
                    SQLITE_OK ||
                sqlite3_blob_write(handle, blob, (int)size, 0) != SQLITE_OK)) {
-        ok = ledger_error(ledger, err, "cannot write the outbox");
+        ok = ledger_error(ledger, err, "cannot write the batch's output records");
     }
     sqlite3_blob_close(handle);
     return ok;

@@ -76,7 +76,8 @@ bool ledger_begin_if_free(struct ledger *ledger, struct err *err)
     bool ok;
 
     if (ledger->pages != NULL && ledger->syncing) {
-        return err_set(err, ERR_LEDGER_BUSY, 0, "a replica is still getting the last commit");
+        return err_set(err, ERR_LEDGER_BUSY, 0,
+                       "the last commit is still being copied to ledger.topic");
     }
     ledger->never_waits = true;
     ok = ledger_begin_unsynced(ledger, err);

@@ -357,7 +357,8 @@ static const char *routers_fault(const struct connect_table *table, const char *
         struct java_regex regex;
 
         if (!java_regex_init(&regex, table->routers.items[i])) {
-            fault = "POSIX reads the router's regex otherwise than Java, or not at all";
+            fault =
+                "the router's regex has another meaning in POSIX than in Java, or is invalid there";
         } else if (regex.is_lazy) {
             fault =
                 "a lazy quantifier takes the shortest text, and the job's would take the longest";

@@ -208,9 +208,10 @@ static bool refuse(const struct search *search, const char *profile, const char 
     /* NOLINTNEXTLINE(clang-analyzer-security.cert.env.InvalidPtr): glibc's texts are constant */
     return err_set(err, ERR_SETTINGS, 0,
                    "there are no AWS credentials. %sThe profile '%s': %s: %s; %s: %s%s%s",
-                   last != NULL ? "Not set are AWS_ACCESS_KEY_ID, AWS_WEB_IDENTITY_TOKEN_FILE and "
-                                  "AWS_CONTAINER_CREDENTIALS_FULL_URI. "
-                                : "",
+                   last != NULL
+                       ? "These variables are not set: AWS_ACCESS_KEY_ID, "
+                         "AWS_WEB_IDENTITY_TOKEN_FILE and AWS_CONTAINER_CREDENTIALS_FULL_URI. "
+                       : "",
                    profile, files->credentials.path, why_not(&files->credentials),
                    files->config.path, why_not(&files->config),
                    last != NULL ? ". The EC2 instance's role: " : "", last != NULL ? last : "");

@@ -238,7 +238,7 @@ bool aws_services_container(struct aws_credentials *credentials_out, struct err 
 
     fetch_shown(uri, shown);
     done = aws_answer_is_private(uri) ||
-           err_set(err, ERR_SETTINGS, 0, "%s leads to another machine without TLS: %s. Use https",
+           err_set(err, ERR_SETTINGS, 0, "%s points to another machine without TLS: %s. Use https",
                    variable, shown);
     if (done && token_file != NULL) {
         free(token);

@@ -29,10 +29,10 @@ bool login_aws(const struct login_settings *settings, struct login_token *token_
     struct aws_credentials credentials = {0};
     int64_t now_ms;
     int64_t expires_ms;
-    bool done = region != NULL ||
-                err_set(err, ERR_SETTINGS, 0,
-                        "in which AWS region is the cluster? bootstrap.servers doesn't tell: set "
-                        "aws.region, for example eu-central-1");
+    bool done =
+        region != NULL || err_set(err, ERR_SETTINGS, 0,
+                                  "in which AWS region is the cluster? bootstrap.servers doesn't "
+                                  "show it: set aws.region, for example eu-central-1");
 
     if (done && !aws_token_is_region(region)) {
         done = err_set(err, ERR_SETTINGS, 0,

@@ -65,8 +65,8 @@ static bool find_old(struct survey *survey, struct err *err)
     }
     if (survey->batch.is_staged && survey->partitions[SIDE_INPUTS].count > 0) {
         return err_set(err, ERR_DECISION, 0,
-                       "batch %" PRId64 " is in doubt: start the service first, which finishes it "
-                       "and stops again; then try again",
+                       "batch %" PRId64 " is in doubt (unfinished): start the service first, which "
+                       "finishes the batch and stops again; then try again",
                        survey->batch.number);
     }
     if (!survey_ask_log(survey, SIDE_INPUTS, OFFSET_LOG_START, err)) {

@@ -45,10 +45,11 @@ static bool offsets_find_alone(struct survey *survey, int64_t *waiting_out, stru
         struct survey_partition *input = &inputs->items[i];
 
         if (input->is_other) {
-            return err_set(err, ERR_DECISION, 0,
-                           "the offsets in the database are of another topic than today's '%s'. "
-                           "Let the job write a batch of it first",
-                           input->topic);
+            return err_set(
+                err, ERR_DECISION, 0,
+                "the offsets in the database are of another topic than today's '%s', which has the "
+                "same name. Let the job write a batch of the current topic first",
+                input->topic);
         }
         input->to =
             ledger_skipped_pass(&survey->skipped, input->topic, input->partition, input->to);

@@ -60,14 +60,13 @@ static bool judge_silent(const struct reconstruct *it, struct err *err)
             (!lost && config->start == CONFIG_START_EARLIEST && config->start_group == NULL)) {
             continue;
         }
-        return err_set(
-            err, ERR_DECISION, 0,
-            "neither a mark nor a record in the outputs tells of '%s'[%d], and %s: where "
-            "to go on there can't be proved; " EVIDENCE_BEGIN_ANEW,
-            input->topic, (int)input->partition,
-            lost ? "the outputs' logs don't reach back to their beginnings"
-                 : "auto.offset.reset isn't earliest",
-            advice_command("restart-from-beginning").text);
+        return err_set(err, ERR_DECISION, 0,
+                       "neither the group's offsets nor the outputs show how far '%s'[%d] was "
+                       "copied, and %s: where to continue can't be proved; " EVIDENCE_BEGIN_ANEW,
+                       input->topic, (int)input->partition,
+                       lost ? "the outputs' logs don't reach back to their beginnings"
+                            : "auto.offset.reset isn't earliest",
+                       advice_command("restart-from-beginning").text);
     }
     return true;
 }
@@ -77,9 +76,9 @@ static bool judge_silent(const struct reconstruct *it, struct err *err)
 static bool refuse_marks(const char *why, const struct evidence_input *input, struct err *err)
 {
     return err_set(err, ERR_DECISION, 0,
-                   "%s at '%s'[%d], and the records of SQL don't name their input: where to go on "
-                   "can't be proved. With a backup: copy it to the ledger's path, then %s. Without "
-                   "one, " EVIDENCE_BEGIN_ANEW,
+                   "%s at '%s'[%d], and the SQL's records don't name their input: where to "
+                   "continue can't be proved. With a backup: copy it to the ledger's path, then "
+                   "%s. Without one, " EVIDENCE_BEGIN_ANEW,
                    why, input->topic, (int)input->partition, advice_command("reconcile").text,
                    advice_command("restart-from-beginning").text);
 }
@@ -95,15 +94,15 @@ static bool follow_mark(struct reconstruct *it, size_t index, struct err *err)
 
     if (input->mark_batch < 0) {
         return (input->group < 0 && first->ours) ||
-               refuse_marks("the group has no mark", input, err);
+               refuse_marks("the group has no offset from this job", input, err);
     }
     if (text->delivery != DELIVERY_TRANSACTIONAL) {
-        return refuse_marks("the group's mark isn't that of a transaction", input, err);
+        return refuse_marks("the group's offset wasn't committed in a transaction", input, err);
     }
     if (input->group > partition->log[OFFSET_LOG_END] &&
         survey_judge_input(partition) != MARK_TOPIC_OTHER) {
-        return refuse_marks("the input was recreated or truncated: it ends before the group's mark",
-                            input, err);
+        return refuse_marks(
+            "the input was recreated or truncated: it ends before the group's offset", input, err);
     }
     if (verdict_mark_is_of_lone_part(text)) {
         return refuse_marks("only a part of the last batch is committed", input, err);
@@ -145,7 +144,8 @@ static bool conclude_by_marks(struct reconstruct *it, struct err *err)
         ok = follow_mark(it, i, err);
     }
     if (ok && it->scan.evidence.batch > it->mark.batch) {
-        ok = refuse_marks("the outputs have a later batch than the mark", &it->inputs[0], err);
+        ok = refuse_marks("the outputs have a later batch than the group's offsets", &it->inputs[0],
+                          err);
     }
     if (!ok || (survey->line.yes && !fence_lost_process(it, err)) ||
         !reconstruct_prove_inputs(it, err)) {
@@ -174,8 +174,8 @@ static bool conclude_lost(struct reconstruct *it, struct err *err)
     }
     if (it->mark.batch < 0 && it->scan.stranger[0] != '\0') {
         return err_set(err, ERR_DECISION, 0,
-                       "%s, others by ledger %.12s, and no mark tells which one was the last: it "
-                       "can't be proved",
+                       "%s, others by ledger %.12s, and the group has no offsets from this job: "
+                       "which ledger was the last can't be proved",
                        it->scan.stranger, it->scan.uuid);
     }
     if (reconstruct_last_batch(it) == 0 && config->provenance != PROVENANCE_HEADERS &&
@@ -186,16 +186,16 @@ static bool conclude_lost(struct reconstruct *it, struct err *err)
     if (it->scan.evidence.batch <= 0 && it->mark.batch <= 0 &&
         (!it->survey->stages_batches || config->provenance == PROVENANCE_HEADERS)) {
         it->survey->answer.nothing = true;
-        return err_set(
-            err, ERR_DECISION, 0,
-            "group '%s' carries no mark and the outputs hold no record of job '%s': "
-            "there is nothing to recreate a ledger from; start the service, which creates a "
-            "new one",
-            config->group_id, config->job_name);
+        return err_set(err, ERR_DECISION, 0,
+                       "group '%s' has no offsets from this job, and the outputs hold no record of "
+                       "job '%s': there is nothing to recreate a ledger from; start the service, "
+                       "which creates a new one",
+                       config->group_id, config->job_name);
     }
     if (it->survey->stages_batches && it->survey->partitions[SIDE_INPUTS].count == 0) {
-        return err_set(err, ERR_DECISION, 0,
-                       "no input is there, so no mark can tell where to go on");
+        return err_set(
+            err, ERR_DECISION, 0,
+            "no input topic exists, so the group's offsets cannot show where to continue");
     }
     if (it->survey->stages_batches) {
         return conclude_by_marks(it, err);
@@ -257,13 +257,12 @@ static void warn_of_unnamed_inputs(const struct reconstruct *it)
 
         if (item->partition == 0 && item->offset >= 0 &&
             survey_find(survey, SIDE_INPUTS, item->topic, 0) == NULL) {
-            reconstruct_warn(
-                it,
-                "warning: the group has offsets of '%s', which input.topics doesn't have now. "
-                "The new ledger takes it for a new topic: if you name it again, records "
-                "are duplicated or lost. To prevent that, name it for this command, with "
-                "--set input.topics.\n",
-                item->topic);
+            reconstruct_warn(it,
+                             "warning: the group has offsets of '%s', which input.topics doesn't "
+                             "have now. The new ledger won't know that topic: if you add it again "
+                             "later, records are duplicated or lost. To prevent that, name it for "
+                             "this command, with --set input.topics.\n",
+                             item->topic);
         }
     }
     rd_kafka_topic_partition_list_destroy(list);

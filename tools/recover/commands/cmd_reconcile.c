@@ -185,8 +185,9 @@ static bool conclude_moved(struct reconstruct *it, struct err *err)
 
     if (survey->in_doubt && survey->config->provenance != PROVENANCE_HEADERS) {
         return err_set(err, ERR_DECISION, 0,
-                       "batch %" PRId64 " is in doubt, the group's offsets were moved, and without "
-                       "headers in the outputs nothing tells whether it is there. " ADVICE_RESOLVE,
+                       "batch %" PRId64
+                       " is in doubt (it may have been delivered): the group's offsets were moved, "
+                       "and the output records have no headers to check. " ADVICE_RESOLVE,
                        survey->batch.number, ADVICE_RESOLVE_COMMANDS);
     }
     it->writes_marks = true;

@@ -479,14 +479,14 @@ static bool check_job(const struct survey *survey, struct err *err)
 {
     if (survey->stages_batches) {
         return err_set(err, ERR_DECISION, 0,
-                       "what a SQL pipeline has made can't be made again; to go on without the "
-                       "lost records: %s",
+                       "replay cannot produce a SQL pipeline's output again; to continue without "
+                       "the lost records: %s",
                        advice_command("accept-loss").text);
     }
     return survey->config->provenance == PROVENANCE_HEADERS ||
            err_set(err, ERR_DECISION, 0,
-                   "without headers (output.provenance) nothing tells which records an output has, "
-                   "so none can be sent again; to go on without them: %s",
+                   "without headers (output.provenance) replay cannot determine which records an "
+                   "output has, so none can be sent again; to continue without them: %s",
                    advice_command("accept-loss").text);
 }
 

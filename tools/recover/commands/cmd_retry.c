@@ -159,8 +159,8 @@ static bool refuse_offset(const struct config *config, const struct command_line
     errors = config_topic_name(config->error_topic, given->topic);
     err_set(err, ERR_USAGE, 0,
             "the ledger has no record of '%s' there that was set aside and hasn't been put through "
-            "the SQL again. If it is older than those that the ledger keeps, name its place in the "
-            "dead-letter topic: %s",
+            "the SQL again. If it is older than those that the ledger keeps, give its partition "
+            "and offset in the dead-letter topic: %s",
             given->topic, advice_command("retry --record %s[PARTITION]:OFFSET", errors).text);
     free(errors);
     return false;

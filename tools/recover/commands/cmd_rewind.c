@@ -72,8 +72,8 @@ static bool check_job(struct survey *survey, struct err *err)
                        "a job that fills a database can only go back to a batch: use --to-batch");
     } else if (survey->stages_batches && !survey->line.to_cut) {
         return err_set(err, ERR_DECISION, 0,
-                       "the job's tables have counted these records, and can't go back. To start "
-                       "over, with empty tables and where auto.offset.reset says: %s",
+                       "the job's tables have counted these records, and rewind can't undo that. "
+                       "To start over, with empty tables and from where auto.offset.reset says: %s",
                        advice_command("restart-from-beginning").text);
     }
     return (survey->line.to_cut && !survey->batch.is_staged) ||

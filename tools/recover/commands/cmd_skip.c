@@ -116,7 +116,7 @@ static bool check_not_processed(const struct survey *survey, const struct ledger
         return true;
     }
     return err_set(err, ERR_USAGE, 0,
-                   "%s[%d] offset %" PRId64 " was processed; the job goes on at offset %" PRId64
+                   "%s[%d] offset %" PRId64 " was processed; the job continues at offset %" PRId64
                    "%s",
                    given->topic, (int)given->partition, given->offset, next_offset,
                    is_staged ? ". If the database refuses a row of the SQL, the job's message has "
@@ -175,9 +175,11 @@ static bool check_is_next(struct survey *survey, struct survey_partition *input,
     int64_t next = -1;
 
     if (!input->mark.ours || input->mark.text.hold == MARK_ALONE) {
-        return err_set(err, ERR_DECISION, 0, "group '%s' has no mark of a shared job at %s[%d]: %s",
-                       survey->config->group_id, record->topic, (int)record->partition,
-                       advice_command("mend").text);
+        return err_set(
+            err, ERR_DECISION, 0,
+            "group '%s' has no offset that a shared job committed at %s[%d]. To find the cause: %s",
+            survey->config->group_id, record->topic, (int)record->partition,
+            advice_command("mend").text);
     }
     if (input->is_other) {
         return err_set(err, ERR_DECISION, 0, "%s isn't the topic that the job has read: %s",
@@ -192,9 +194,10 @@ static bool check_is_next(struct survey *survey, struct survey_partition *input,
     return survey_read(survey, SIDE_INPUTS, CLIENT_INPUT, on_next_record, &next, err) &&
            (next == record->offset ||
             err_set(err, ERR_USAGE, 0,
-                    "%s[%d] offset %" PRId64 " isn't the job's next record: it goes on at offset "
-                    "%" PRId64 ". Without a ledger, only that one can be skipped. Start the job, "
-                    "and run the command with which it stops",
+                    "%s[%d] offset %" PRId64
+                    " isn't the job's next record: the job continues at offset %" PRId64
+                    ". Without a ledger, only the next record can be skipped. Start the job, and "
+                    "run the command that it prints when it stops",
                     record->topic, (int)record->partition, record->offset, input->mark.offset));
 }
 
@@ -238,8 +241,8 @@ static bool run_skip(struct survey *survey, struct err *err)
     if (config_shares_database(survey->config)) {
         return survey->line.row_batch > 0
                    ? err_set(err, ERR_USAGE, 0,
-                             "several processes share this job, so no batch of it waits. If the "
-                             "job stops at a row, its message has the command, with --record")
+                             "several processes share this job, so --row doesn't apply. If the job "
+                             "stops at a row, its error message has the command, with --record")
                    : survey_ask_shared(survey, err) && skip_record(survey, &record, err);
     }
     if (survey->line.row_batch > 0) {

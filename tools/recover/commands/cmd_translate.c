@@ -44,19 +44,18 @@ static bool judge_settings(const struct survey *survey, struct err *err)
     }
     if (survey->stages_batches) {
         return err_set(err, ERR_DECISION, 0,
-                       "the outputs have what a SQL pipeline has made, and no copies: no offset "
-                       "there stands for one of the input");
+                       "the outputs hold the results of a SQL pipeline, not copies: no output "
+                       "offset corresponds to an input offset");
     }
     if (config->group_share) {
         return err_set(err, ERR_DECISION, 0,
                        "several processes share this job, so no ledger knows all that was copied");
     }
     if (config->provenance != PROVENANCE_HEADERS) {
-        return err_set(
-            err, ERR_DECISION, 0,
-            "without headers no record tells which one it copies. Set output.provenance to "
-            "headers, and try again when the outputs have deleted the records without "
-            "them");
+        return err_set(err, ERR_DECISION, 0,
+                       "without headers, an output record doesn't name its input record. Set "
+                       "output.provenance to headers, and try again when the outputs have deleted "
+                       "the records without them");
     }
     if (config->partitioner != PARTITIONER_SAME) {
         return err_set(err, ERR_DECISION, 0,

@@ -43,10 +43,11 @@ bool reconstruct_check_lost(const struct survey *survey, struct err *err)
     const char *path = survey->view.path;
 
     if (access(path, F_OK) == 0 && survey->config->ledger_topic != NULL) {
-        return err_set(err, ERR_USAGE, 0,
-                       "the job has a ledger, here or in ledger.topic: start it. To recreate that "
-                       "all the same, name a topic that isn't there yet, and move %s away",
-                       survey->config->ledger_path);
+        return err_set(
+            err, ERR_USAGE, 0,
+            "the job has a ledger, here or in ledger.topic: start it. To recreate the ledger "
+            "anyway, set ledger.topic to a topic that isn't there yet, and move %s away",
+            survey->config->ledger_path);
     }
     if (access(path, F_OK) == 0) {
         char *away = ledger_file_advise_away(path);
@@ -96,11 +97,11 @@ static bool take_marks(struct reconstruct *it, struct err *err)
             const bool has_tables = ownership_has_tables(config);
 
             return err_set(err, ERR_DECISION, 0,
-                           "group '%s' carries at '%s'[%d] the mark of ledger %s, batch %" PRId64
+                           "group '%s' has at '%s'[%d] an offset from ledger %s, batch %" PRId64
                            ", %s %s: %s %s",
                            config->group_id, mark->topic, (int)mark->partition, mark->text.uuid,
                            mark->text.batch,
-                           it->is_lost ? "and elsewhere that of" : "this ledger is", it->uuid,
+                           it->is_lost ? "and elsewhere one from" : "this ledger is", it->uuid,
                            ownership_use_that(config, has_tables).text,
                            ownership_command(has_tables).text);
         }
@@ -251,7 +252,7 @@ static bool check_inputs(struct reconstruct *it, struct err *err)
         if (partition == NULL) {
             return err_set(err, ERR_DECISION, 0,
                            "the outputs hold records of '%s'[%d], which isn't there or isn't in "
-                           "input.topics: put it into the settings for this",
+                           "input.topics: add the topic to input.topics for this command",
                            source->topic, (int)source->partition);
         }
         input = &it->inputs[partition - survey->partitions[SIDE_INPUTS].items];
@@ -263,10 +264,9 @@ static bool check_inputs(struct reconstruct *it, struct err *err)
                 it->definition.partitioner != PARTITIONER_SAME) {
                 return err_set(
                     err, ERR_DECISION, 0,
-                    "no mark tells where the job began in '%s'[%d]: what its last batch "
-                    "lacks can't be proved. Set input.start = earliest, and try again: then no "
-                    "record "
-                    "is lost or doubled, but some from before that beginning may be sent",
+                    "the group's offsets don't show where the job began in '%s'[%d]: what its last "
+                    "batch lacks can't be proved. Set input.start = earliest, and try again: then "
+                    "no record is lost or doubled, but some from before that beginning may be sent",
                     source->topic, (int)source->partition);
             }
             input->next = start < source->lowest ? start : source->lowest;

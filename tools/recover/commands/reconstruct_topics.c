@@ -49,9 +49,9 @@ static bool input_judge(struct reconstruct *it, size_t index)
     if (partition->is_other && is_known && marked != MARK_TOPIC_OTHER) {
         it->survey->answer.duplicated.is_unknown = true;
         reconstruct_warn(it,
-                         "%s[%d] was truncated, and nothing tells where. The job takes it for a "
-                         "recreated one. To read this partition from its beginning, which "
-                         "duplicates its records, run this afterwards: %s\n",
+                         "%s[%d] was truncated, at an unknown offset. The job treats it as "
+                         "recreated. To read this partition from its beginning, which duplicates "
+                         "its records, run this afterwards: %s\n",
                          input->topic, (int)input->partition,
                          advice_command("forget --input %s", input->topic).text);
     } else if (partition->is_other) {
@@ -83,9 +83,9 @@ bool reconstruct_prove_inputs(struct reconstruct *it, struct err *err)
     if (targets.size > 0) {
         it->must_decide = true;
         reconstruct_warn(it,
-                         "No mark has the input's topic id. If the topic was deleted and "
-                         "recreated, the job skips its first records. Only in that case, run this "
-                         "afterwards: %s%s\n",
+                         "The group's offsets don't include the input's topic id. If the topic was "
+                         "deleted and recreated, the job skips its first records. Only in that "
+                         "case, run this afterwards: %s%s\n",
                          survey->stages_batches ? advice_command("restart-from-beginning").text
                                                 : advice_command("rewind").text,
                          survey->stages_batches ? "" : targets.at);
@@ -192,9 +192,9 @@ static void output_tell_loss(struct reconstruct *it, size_t output, bool is_all)
                    definition->outputs[output].topic);
         reconstruct_warn(
             it,
-            "output '%s' isn't proved to be the topic that the job has written to. The "
-            "job goes on without that topic's records. To send them again, which "
-            "duplicates those that it has, run this afterwards: %s%s\n",
+            "output '%s' isn't proved to be the topic that the job has written to. The job "
+            "continues without resending its records. To send them again, which duplicates those "
+            "that the output has, run this afterwards: %s%s\n",
             definition->outputs[output].topic,
             advice_command(survey->stages_batches ? "restart-from-beginning" : "rewind").text,
             survey->stages_batches ? "" : targets.at);

@@ -24,7 +24,8 @@ int64_t resolve_count_planned(const struct resolving *it)
 
 static bool refuse_outbox(const struct resolving *it, struct err *err)
 {
-    return err_set(err, ERR_LEDGER, 0, "the outbox of batch %" PRId64 " is damaged",
+    return err_set(err, ERR_LEDGER, 0,
+                   "the ledger's copy of the output records of batch %" PRId64 " is damaged",
                    it->survey->batch.number);
 }
 
@@ -162,8 +163,8 @@ static bool on_left(void *arg, struct survey_partition *partition,
     if (!known || record.batch > batch->number) {
         return err_set(err, ERR_DECISION, 0,
                        "'%s'[%d] offset %" PRId64 " is of batch %" PRId64
-                       " by a start or a plan that this ledger doesn't know: another process has "
-                       "worked on the job; %s first",
+                       ", but this ledger has no record of sending it: another process has worked "
+                       "on the job; run %s first",
                        partition->topic, (int)partition->partition, message->offset, record.batch,
                        advice_command("reconcile").text);
     }

@@ -26,10 +26,9 @@ static bool take_back(const struct retrying *it, const rd_kafka_message_t *messa
     if (aside == LEDGER_ASIDE_GONE && type == RD_KAFKA_TIMESTAMP_LOG_APPEND_TIME) {
         return err_set(
             err, ERR_DECISION, 0,
-            "'%s' has message.timestamp.type=LogAppendTime, so its records have lost "
-            "their own times, and the SQL would see wrong ones. Only those go through "
-            "the SQL again that the ledger still has: leave --record out. Set CreateTime "
-            "for records to come",
+            "'%s' has message.timestamp.type=LogAppendTime, so its records have lost their own "
+            "times, and the SQL would see wrong ones. Only records that the ledger still has can "
+            "be retried: leave --record out. Set CreateTime for future records",
             from->error_topic);
     }
     if (!it->wants) {

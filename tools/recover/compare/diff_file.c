@@ -20,8 +20,8 @@ static const char *diff_file_folder(void)
 static bool diff_file_refuse(int cause, struct err *err)
 {
     return err_set(err, ERR_FAILED, cause,
-                   "a temporary file in %s: %s. TMPDIR names another folder", diff_file_folder(),
-                   strerror(cause));
+                   "a temporary file in %s: %s. Set TMPDIR to use another folder",
+                   diff_file_folder(), strerror(cause));
 }
 
 bool diff_file_open(FILE **file_out, struct err *err)

@@ -39,7 +39,7 @@ bool diff_lock_job(struct diff *diff, struct err *err)
             postgres_run(diff->job_lock, mem_text(LOCK_BEGIN_SQL), err) &&
             postgres_job_read(diff->job_lock, job, true, &found, err) &&
             (!found.is_shared || postgres_offset_lock(diff->job_lock, job, err))) ||
-           err_wrap(err, "the job can't be kept from starting");
+           err_wrap(err, "cannot take the lock that keeps the job from starting");
 }
 
 bool diff_check_job_lock(struct diff *diff, struct err *err)

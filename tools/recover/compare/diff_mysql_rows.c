@@ -80,7 +80,7 @@ static bool piece_finish(struct diff *diff, void (*take)(void *, size_t), void *
     return err->kind == ERR_CONTENT &&
            err_set(err, ERR_DECISION, 0,
                    "PostgreSQL can't read one of its values, such as February 30 or invalid JSON. "
-                   "The log of the copy's server tells which");
+                   "The log of the copy's server shows which");
 }
 
 /* ---- all rows ---- */
@@ -163,7 +163,10 @@ static bool reading_advance(struct reading *reading, struct err *err)
     has_moved = strcmp(strbuf_text(&where), strbuf_text(&reading->where)) != 0;
     buffer_deinit(&reading->where);
     reading->where = where;
-    return has_moved || reading_refuse(reading, "its key sorts otherwise than it compares", err);
+    return has_moved || reading_refuse(reading,
+                                       "MySQL sorts its key in one order and compares it in "
+                                       "another, so the table can't be read in parts",
+                                       err);
 }
 
 static bool reading_select(struct reading *reading, struct err *err)

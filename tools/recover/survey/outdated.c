@@ -125,13 +125,13 @@ static bool inquiry_ask_group(struct inquiry *inquiry, struct err *err)
         if (mark->ours && mark->text.hold != MARK_ALONE) {
             outdated->signs = OUTDATED_BY_GROUP;
             err_set(&outdated->why, ERR_DECISION, 0,
-                    "several processes have shared this job: set group.share = true here, too. How "
-                    "one goes on alone: oncesink-availability(7)");
+                    "several processes have shared this job: set group.share = true here, too. To "
+                    "return to a single process: oncesink-availability(7)");
         }
     }
     outdated->is_of_other_ledger = verdict == MARK_OTHER_LEDGER;
     if (verdict != MARK_FINE) {
-        inquiry_add_sign(inquiry, OUTDATED_BY_GROUP, "the job's group has a mark");
+        inquiry_add_sign(inquiry, OUTDATED_BY_GROUP, "the job's group has offsets");
     }
     return true;
 }
@@ -339,8 +339,9 @@ void outdated_tell(struct survey *survey)
         inquiry_warn("the group", &outdated->why);
     } else if (outdated->is_uncounted) {
         fprintf(stderr,
-                "warning: nothing tells whether this is the job's newest ledger: group '%s' has no "
-                "mark. If it is a backup, all that was delivered since is duplicated.\n",
+                "warning: cannot determine whether this is the job's newest ledger: group '%s' has "
+                "no offsets from this job. If the ledger is a backup, all that was delivered since "
+                "is duplicated.\n",
                 survey->config->group_id);
     }
 }

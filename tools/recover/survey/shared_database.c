@@ -44,10 +44,11 @@ static bool wanting_choose(struct wanting *wanting, bool want, struct err *err)
             return false;
         }
         if (!want && wanting->records == before) {
-            return err_set(err, ERR_USAGE, 0,
-                           "oncesink_set_aside has no entry of '%s' there in the state kept. Name "
-                           "a record by its place in the input, as that table has it",
-                           given->topic);
+            return err_set(
+                err, ERR_USAGE, 0,
+                "oncesink_set_aside has no entry of '%s' there in the state 'kept'. Name a record "
+                "by its input topic, partition and offset, as that table has them",
+                given->topic);
         }
     }
     return true;
@@ -58,11 +59,11 @@ bool shared_retry(struct survey *survey, struct err *err)
     struct wanting wanting = {.survey = survey};
 
     if (survey->config->database == NULL) {
-        return err_set(
-            err, ERR_DECISION, 0,
-            "several processes share this job, and nothing could tell whether a retry "
-            "was committed: it moves no offset. Let a job of its own read the dead-letter topic. "
-            "Or, if only this job reads the input, send the dead letters to the input topic again");
+        return err_set(err, ERR_DECISION, 0,
+                       "several processes share this job, and a retry moves no offset, so the job "
+                       "could not determine whether the retry was committed. Let a job of its own "
+                       "read the dead-letter topic. Or, if only this job reads the input, send the "
+                       "dead letters to the input topic again");
     }
     if (!survey_ask_shared(survey, err) ||
         (survey->shared.has_tables && !wanting_choose(&wanting, false, err))) {

@@ -52,8 +52,8 @@ static bool survey_check_backup(const struct config *config, struct err *err)
 
         ok = err_set(
             err, ERR_DECISION, 0,
-            "%s is older than the ledger in ledger.topic '%s'. To go back to this file, name a "
-            "topic that isn't there yet. To go on with the topic, move the file away: %s",
+            "%s is older than the ledger in ledger.topic '%s'. To use this file, set ledger.topic "
+            "to a topic that isn't there yet. To use the topic's ledger, move the file away: %s",
             config->ledger_path, config->ledger_topic, away);
         free(away);
     }
@@ -158,7 +158,7 @@ bool survey_refuse_shared(const struct survey *survey, struct err *err)
     return !survey->config->group_share ||
            err_set(err, ERR_DECISION, 0,
                    "several processes share this job, and the offsets of group '%s' say where it "
-                   "goes on. Stop all processes, set the offsets with kafka-consumer-groups "
+                   "continues. Stop all processes, set the offsets with kafka-consumer-groups "
                    "--reset-offsets, then: %s",
                    survey->config->group_id, advice_command("reconcile --yes").text);
 }
