@@ -122,7 +122,8 @@ bool ownership_refuse(const struct runtime *runtime, enum mark_verdict verdict,
         return err_set(
             err, ERR_DECISION, 0,
             "several processes share this job (group '%s' has offsets from ledger %s): set "
-            "group.share = true here, too. To run one process alone, see oncesink-availability(7)",
+            "group.share = true here, too. To return to a single process, see "
+            "oncesink-availability(7)",
             group, mark->uuid);
     }
     has_tables = ownership_has_tables(config);
