@@ -499,7 +499,7 @@ bool job_run(const struct job_options *options, struct err *err)
     if (!ok && job->ledger_topic != NULL) {
         ledger_topic_give_way(job->ledger_topic, err);
     }
-    status_ended(job, ok, err);
+    ok = status_ended(job, ok, err);
     job_close(job);
     free(job);
     return ok;

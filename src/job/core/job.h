@@ -15,7 +15,8 @@ struct job_options {
 };
 
 /* Runs until it is asked to stop (true), --until-end is reached (true), or something ends it
- * (false). Main thread; takes over the signals of stop.h. */
+ * (false). A stop before the end of --until-end is ERR_STOPPED. Main thread; takes over the signals
+ * of stop.h. */
 MUST_CHECK bool job_run(const struct job_options *options, struct err *err);
 
 #endif

@@ -128,7 +128,7 @@ static void advise_query(const struct job *job, struct buffer *line)
     }
 }
 
-void run_report_end(struct job *job, bool ok, struct err *err)
+bool run_report_end(struct job *job, bool ok, struct err *err)
 {
     const struct status *status = job->status;
     struct buffer line = {0};
@@ -136,7 +136,7 @@ void run_report_end(struct job *job, bool ok, struct err *err)
     char *text;
 
     if (!ok && err->kind != ERR_FORCED) {
-        return; /* the error is the last line */
+        return false; /* the error is the last line */
     }
     progress = measure_run(job);
     if (status->started && status->run.set_aside_before >= 0) {
@@ -165,7 +165,11 @@ void run_report_end(struct job *job, bool ok, struct err *err)
         if (waiting > 0) {
             strbuf_add(&line, "; waiting dead letters: %s", TEXT_NUMBER(waiting));
         }
-        log_notice("%s%s", text, strbuf_text(&line));
+        if (progress.left == 0) {
+            log_notice("%s%s", text, strbuf_text(&line));
+        } else {
+            ok = err_set(err, ERR_STOPPED, 0, "%s%s", text, strbuf_text(&line));
+        }
     } else {
         const struct err forced = *err;
 
@@ -173,4 +177,5 @@ void run_report_end(struct job *job, bool ok, struct err *err)
     }
     buffer_deinit(&line);
     free(text);
+    return ok;
 }

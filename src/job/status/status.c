@@ -476,14 +476,14 @@ void status_settled(struct job *job, const struct ledger_settlement *row)
     status_turn(job);
 }
 
-void status_ended(struct job *job, bool ok, struct err *err)
+bool status_ended(struct job *job, bool ok, struct err *err)
 {
     struct status *status = job->status;
     struct sd_notify *notify = &status->notify;
 
     batch_log_end(&status->log, clock_now_ms(&job->runtime.clock));
     if (job->planner.until_end) {
-        run_report_end(job, ok, err);
+        ok = run_report_end(job, ok, err);
     } else if (ok) {
         log_notice("stopped: everything is settled up to batch %" PRId64,
                    job->runtime.identity->settled);
@@ -510,4 +510,5 @@ void status_ended(struct job *job, bool ok, struct err *err)
     free(status->ages_in_lock);
     free(status);
     job->status = NULL;
+    return ok;
 }

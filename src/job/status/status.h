@@ -47,7 +47,8 @@ void status_settled(struct job *job, const struct ledger_settlement *row);
 void status_log(const struct job *job);
 
 /* The end, as it will be told to the caller: `err` is looked at when not ok. Nothing is told of how
- * the job's parts end after that. With --until-end, ERR_FORCED gains words on what is left. */
-void status_ended(struct job *job, bool ok, struct err *err);
+ * the job's parts end after that. With --until-end, ERR_FORCED gains words on what is left, and
+ * a run that hasn't reached its end fails with ERR_STOPPED. Returns the outcome. */
+MUST_CHECK bool status_ended(struct job *job, bool ok, struct err *err);
 
 #endif

@@ -92,6 +92,6 @@ void run_report_step(struct job *job, int64_t acknowledged);
 int64_t run_report_waiting(const struct job *job);
 
 /* As status_ended. */
-void run_report_end(struct job *job, bool ok, struct err *err);
+MUST_CHECK bool run_report_end(struct job *job, bool ok, struct err *err);
 
 #endif

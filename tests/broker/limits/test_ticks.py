@@ -249,7 +249,7 @@ def test_starts_one_after_another_run_no_tick_twice(new_job):
         job.service.start("--until-end")
         time.sleep(0.5)
         job.service.terminate()
-        assert job.service.wait() == 0
+        assert job.service.wait() == (0 if "reached the end" in job.service.log() else 75)
         starts.add(len(batches(job)) + 1)
         assert len(starts) < 20
     rows = batches(job)

@@ -103,6 +103,16 @@ def test_until_end_works_off_what_is_there_and_ends(new_job):
     job.assert_exactly_once(4500)
 
 
+def test_until_end_exits_with_0_only_if_it_has_reached_the_end(new_job):
+    job = new_job(settings={"batch.max.records": 30, "batch.interval.ms": 0})
+    job.feed(90)
+    assert job.service.run("--until-end", failpoint="settle-after-commit:term") == 75, job.service.log_tail()
+    assert "interrupted: " in job.service.log().splitlines()[-1] and job.service.in_doubt() is None
+    job.service.settings["batch.max.records"] = 1000        # the signal comes in the last batch
+    assert job.service.run("--until-end", failpoint="settle-after-commit:term") == 0, job.service.log_tail()
+    job.assert_exactly_once(90)
+
+
 def test_until_end_leaves_what_comes_later(new_job, topics):
     job = new_job()
     job.feed(2000)

@@ -170,7 +170,7 @@ def test_a_run_shows_its_progress_and_an_interrupted_one_tells_what_is_left(read
     progress = r"\d+% done: \d+ records, \d+ a second, about [\d.]+ \w+ left"
     small = (*SLOWLY, "-X", "batch.max.records=5")
     reader.send(800)
-    last = reader.run(*small, ONCESINK_FAILPOINT="settle-after-commit:term@12")
+    last = reader.run(*small, code=75, ONCESINK_FAILPOINT="settle-after-commit:term@12")
     done = len(reader.ids())
     assert re.search(rf"interrupted: {done} records in \S+ s; up to {800 - done} left", last)
     assert re.search(re.escape(ERASE) + progress + re.escape(ERASE), reader.shown)
