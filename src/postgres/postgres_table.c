@@ -21,7 +21,7 @@ struct postgres_table {
     char *version;         /* of table_versions.sql, as it was then */
     char *fingerprint;     /* of table_fingerprints.sql, likewise; "" = it has none */
     bool is_listed;        /* it is among those of the query that is being made */
-    bool is_unsafe;        /* UNLOGGED or foreign, and the log has warned of that */
+    bool has_foreign;      /* a partition is foreign, and the log has warned of that */
 };
 
 /* This statement is only parsed. LOCK TABLE would refuse a foreign table, and a role that has its
@@ -29,7 +29,7 @@ struct postgres_table {
 #define LOCK_SQL "INSERT INTO %s DEFAULT VALUES"
 
 /* The columns of table_definitions.sql. */
-enum { TABLES_JSON, TABLES_UNSAFE_NAME, TABLES_IS_FOREIGN, TABLES_VERSION, TABLES_FINGERPRINT };
+enum { TABLES_JSON, TABLES_FOREIGN_PARTITION, TABLES_VERSION, TABLES_FINGERPRINT };
 
 void postgres_tables_deinit(struct postgres_tables *tables)
 {
@@ -65,26 +65,17 @@ static bool table_update(struct postgres_table *table, const char *json, struct 
                    table->asked);
 }
 
-static void table_warn_of_unsafe(struct postgres_table *table, const struct postgres *postgres,
-                                 int row)
+/* A foreign partition is no reason to stop: it may be an archive that gets none of the job's
+ * rows. */
+static void table_warn_of_foreign(struct postgres_table *table, const char *partition)
 {
-    const char *unsafe = postgres_text(postgres, row, TABLES_UNSAFE_NAME);
-    bool was_unsafe = table->is_unsafe;
-
-    table->is_unsafe = unsafe[0] != '\0';
-    if (!table->is_unsafe || was_unsafe) {
-        return;
-    }
-    if (postgres_is_true(postgres, row, TABLES_IS_FOREIGN)) {
+    if (partition[0] != '\0' && !table->has_foreign) {
         log_warning(
             "%s is a foreign table, which commits apart from oncesink_job: after a crash "
             "it may get duplicate rows. Let output.database name the server that has the table",
-            unsafe);
-    } else {
-        log_warning("the table %s is UNLOGGED: a crash or a failover of PostgreSQL empties it, and "
-                    "the job won't notice. To keep its rows: ALTER TABLE %s SET LOGGED",
-                    unsafe, unsafe);
+            partition);
     }
+    table->has_foreign = partition[0] != '\0';
 }
 
 /* The index of the table with that name, or else where it would be. */
@@ -206,7 +197,7 @@ static bool tables_describe(struct postgres *postgres, struct table_list list, s
     for (int row = 0; ok && row < (int)list.count; row++) {
         struct postgres_table *table = list.items[row];
 
-        table_warn_of_unsafe(table, postgres, row);
+        table_warn_of_foreign(table, postgres_text(postgres, row, TABLES_FOREIGN_PARTITION));
         free(table->version);
         table->version = mem_text(postgres_text(postgres, row, TABLES_VERSION));
         free(table->fingerprint);

@@ -37,6 +37,23 @@ static bool columns_check_policies(struct postgres *postgres, const struct table
                    postgres_text(postgres, 0, 0));
 }
 
+/* D1, one transaction: after a crash, the table must have the rows that oncesink_job counts. */
+static bool columns_check_durable(const struct table_def *def, struct err *err)
+{
+    if (def->postgres.is_foreign) {
+        return err_set(err, ERR_SETTINGS, 0,
+                       "%s is a foreign table, which commits apart from oncesink_job, so a crash "
+                       "could duplicate its rows. Fill an ordinary table, or let a new job write "
+                       "to the server that has this table",
+                       def->name);
+    }
+    return def->postgres.unlogged == NULL ||
+           err_set(err, ERR_SETTINGS, 0,
+                   "the table %s is UNLOGGED, so a crash or a failover of PostgreSQL would lose "
+                   "its rows. Run: ALTER TABLE %s SET LOGGED;",
+                   def->postgres.unlogged, def->postgres.unlogged);
+}
+
 static bool table_def_has_partitions(const struct table_def *def)
 {
     return table_def_has_partition_key(def) ||
@@ -67,7 +84,7 @@ static bool columns_check_partitions(const struct database_columns *columns,
     return true;
 }
 
-/* ERR_SETTINGS: the table would silently lose deletes, or get rows twice. */
+/* ERR_SETTINGS: the table would silently lose rows or deletes, or get rows twice. */
 static bool columns_check_target(const struct database_columns *columns,
                                  const struct target *target, const struct table_def *def,
                                  struct err *err)
@@ -81,7 +98,7 @@ static bool columns_check_target(const struct database_columns *columns,
          columns_check_policies(
              columns->postgres, def, settings->deletes == TABLE_DELETES_MARK,
              "If no record may delete a row, set output.table.deletes = ignore. ", err)) &&
-        columns_check_partitions(columns, target, def, err)) {
+        columns_check_partitions(columns, target, def, err) && columns_check_durable(def, err)) {
         return true;
     }
     return err->kind == ERR_SETTINGS && target_blame(target, err);
@@ -255,7 +272,8 @@ bool database_columns_load(const struct database_columns *columns, const struct 
     for (size_t i = 0; ok && i < shape->table_count; i++) {
         struct table_def *def = postgres_tables_peek(columns->tables, names[i]);
 
-        ok = def != NULL ? postgres_table_check(def, &shape->tables[i], err)
+        ok = def != NULL ? postgres_table_check(def, &shape->tables[i], err) &&
+                               columns_check_durable(def, err)
                          : postgres_table_refuse_missing(columns->postgres, names[i], err);
         if (ok && def != NULL && rows_have_op_column(&shape->tables[i])) {
             ok = columns_check_policies(columns->postgres, def, false, "", err);

@@ -169,6 +169,8 @@ static bool table_def_read(struct table_def *def, yyjson_val *root)
         }
     }
     def->postgres.dropped_count = yyjson_get_uint(yyjson_obj_get(root, "dropped"));
+    def->postgres.is_foreign = member_is_true(root, "foreign");
+    def->postgres.unlogged = member_text(root, "unlogged");
     def->postgres.limited = member_text(root, "limited");
     return def->name != NULL;
 }

@@ -138,10 +138,12 @@ struct table_in_postgres {
     /* The table has constraints that only writing a row can test: a CHECK, a domain, a partition's
      * bounds. NOT NULL and the length of a varchar don't count here. */
     bool has_row_checks;
-    bool has_children;    /* other tables inherit from it, and aren't its partitions */
-    bool shows_xmin;      /* it has this system column, and the job may read it */
-    bool is_utc;          /* the session's time zone is UTC */
-    bool has_refused;     /* several rows of the last batch: see postgres_search.c */
+    bool has_children; /* other tables inherit from it, and aren't its partitions */
+    bool shows_xmin;   /* it has this system column, and the job may read it */
+    bool is_utc;       /* the session's time zone is UTC */
+    bool has_refused;  /* several rows of the last batch: see postgres_search.c */
+    bool is_foreign;
+    const char *unlogged; /* the table or a partition that is UNLOGGED; NULL = none */
     const char *limited;  /* commands that row security limits, as in pg_policy.polcmd; or NULL */
     size_t dropped_count; /* dropped columns, which still count for the limit of columns */
     int64_t id;

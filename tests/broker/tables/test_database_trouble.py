@@ -1,6 +1,7 @@
 """PostgreSQL's troubles: each wait ends or tells what ends it, and only what can succeed is tried again."""
 
 import contextlib
+import re
 import select
 import socket
 import subprocess
@@ -59,15 +60,27 @@ def test_a_cancelled_wait_for_the_standby_is_no_commit(new_table):
         assert shop.rows("SELECT n FROM t ORDER BY n") == [(1,), (2,)]
 
 
-def test_an_unlogged_table_or_partition_is_warned_of(new_table, database):
-    case = new_table("CREATE TABLE t (n int) PARTITION BY LIST (n); CREATE UNLOGGED TABLE rest PARTITION OF t DEFAULT")
+@pytest.mark.parametrize("statements", [
+    "CREATE UNLOGGED TABLE t (n int)",
+    "CREATE TABLE t (n int) PARTITION BY LIST (n); CREATE UNLOGGED TABLE rest PARTITION OF t DEFAULT"], ids=["table", "partition"])
+def test_an_unlogged_table_gets_no_row_until_it_is_logged(new_table, database, statements):
+    case = new_table(statements)
+    assert case.service.run("--check=brokers") != 0 and "SET LOGGED" in case.service.log()
+    assert case.service.run("--until-end") == 78, case.service.log_tail()
+    assert database.rows("SELECT n FROM t") == []
+    database.run(re.search(r"Run: (.*?;)", case.service.log())[1])
     case.until_end()
-    assert case.service.log().count("ALTER TABLE rest SET LOGGED") == 1
-    database.run("DROP TABLE t; CREATE UNLOGGED TABLE t (n int)")
-    assert case.service.run("--check=brokers") == 0 and "ALTER TABLE t SET LOGGED" in case.service.log()
-    database.run("ALTER TABLE t SET LOGGED")
+    assert database.rows("SELECT n FROM t") == [(1,)]
+
+
+def test_a_foreign_table_is_refused_but_an_archive_among_the_partitions_is_not(new_table, database):
+    database.run("CREATE FOREIGN DATA WRAPPER nothing; CREATE SERVER far FOREIGN DATA WRAPPER nothing")
+    case = new_table("CREATE FOREIGN TABLE t (n int) SERVER far")
+    assert case.service.run("--until-end") == 78 and "t is a foreign table" in case.service.log(), case.service.log_tail()
+    database.run("""ALTER TABLE t RENAME TO archive; CREATE TABLE t (n int) PARTITION BY LIST (n);
+                    ALTER TABLE t ATTACH PARTITION archive FOR VALUES IN (0); CREATE TABLE one PARTITION OF t FOR VALUES IN (1)""")
     case.until_end()
-    assert "UNLOGGED" not in case.service.log()
+    assert database.rows("SELECT n FROM one") == [(1,)] and "archive is a foreign table" in case.service.log()
 
 
 # ── servers and log-ins ──
