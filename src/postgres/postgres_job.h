@@ -11,12 +11,13 @@
  * others.
  *
  * - A commit that the disk doesn't have would look like a restored database after a crash.
+ *   So would one that the synchronous standby doesn't have, after a failover.
  * - The server notices within a minute that the job's machine is gone, and frees the row.
  * - The rows of a batch are joined in memory, and aren't worth compiling for. */
 #define POSTGRES_BEGIN                                                                             \
     "BEGIN ISOLATION LEVEL READ COMMITTED; "                                                       \
     "SELECT set_config('synchronous_commit', 'on', true) "                                         \
-    "WHERE current_setting('synchronous_commit') = 'off'; "                                        \
+    "WHERE current_setting('synchronous_commit') IN ('off', 'local'); "                            \
     "SET LOCAL tcp_keepalives_idle = 10; SET LOCAL tcp_keepalives_interval = 5; "                  \
     "SET LOCAL idle_in_transaction_session_timeout = '60s'; "                                      \
     "SET LOCAL work_mem = '32MB'; SET LOCAL jit = off; "

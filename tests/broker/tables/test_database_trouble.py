@@ -60,6 +60,20 @@ def test_a_cancelled_wait_for_the_standby_is_no_commit(new_table):
         assert shop.rows("SELECT n FROM t ORDER BY n") == [(1,), (2,)]
 
 
+def test_a_batch_waits_for_the_standby_although_the_server_commits_locally(new_table):
+    with Postgres(synchronous_commit="local") as server:
+        shop = server.create("shop")
+        case = new_table(at=shop)
+        shop.run("ALTER SYSTEM SET synchronous_standby_names = 'away'")
+        server.stop()
+        server.start()
+        case.service.start("--until-end", ready=False)
+        server.await_commit_in_wait()
+        shop.run("ALTER SYSTEM RESET synchronous_standby_names; SELECT pg_reload_conf()")
+        assert case.service.wait() == 0, case.service.log_tail()
+        assert shop.rows("SELECT n FROM t") == [(1,)]
+
+
 @pytest.mark.parametrize("statements", [
     "CREATE UNLOGGED TABLE t (n int)",
     "CREATE TABLE t (n int) PARTITION BY LIST (n); CREATE UNLOGGED TABLE rest PARTITION OF t DEFAULT"], ids=["table", "partition"])
