@@ -144,19 +144,27 @@ static void inputs_warn_of_group(const struct topics *topics, const struct new_i
     free(next);
 }
 
+bool topics_inputs_ask_first(const struct topics *topics, enum offset_kind from,
+                             struct listed_offset *items, size_t count,
+                             const struct patience *patience, struct err *err)
+{
+    const struct time_search search = {.config = topics->runtime->config,
+                                       .admin = topics->runtime->admin[SIDE_INPUTS],
+                                       .topics = &topics->metadata,
+                                       .passes_older = true};
+
+    return from == OFFSET_AT_TIME
+               ? first_records_find_time(&search, items, count, patience, err)
+               : list_offsets_get(search.admin, from, items, count, patience, err);
+}
+
 static bool inputs_begin(struct topics *topics, struct new_inputs *added, enum offset_kind from,
                          struct err *err)
 {
     const struct patience patience = loop_patience(&topics->runtime->loop, -1);
-    const struct time_search search = {.config = topics->runtime->config,
-                                       .admin = topics->runtime->admin[SIDE_INPUTS],
-                                       .topics = &topics->metadata};
-    bool is_found =
-        from == OFFSET_AT_TIME
-            ? first_records_find_time(&search, added->items, added->count, &patience, err)
-            : list_offsets_get(search.admin, from, added->items, added->count, &patience, err);
 
-    if (!is_found || !runtime_transaction(topics->runtime, inputs_put_new, added, err) ||
+    if (!topics_inputs_ask_first(topics, from, added->items, added->count, &patience, err) ||
+        !runtime_transaction(topics->runtime, inputs_put_new, added, err) ||
         !failpoint("first-input-after-commit", err)) {
         return false;
     }

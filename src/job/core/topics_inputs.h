@@ -18,6 +18,11 @@ const struct ledger_input *topics_inputs_find(const struct topics *topics, const
  * config->start_ms. */
 enum offset_kind topics_inputs_first(const struct config *config);
 
+/* As list_offsets_get. OFFSET_AT_TIME finds a record of that time, and not a commit marker. */
+MUST_CHECK bool topics_inputs_ask_first(const struct topics *topics, enum offset_kind from,
+                                        struct listed_offset *items, size_t count,
+                                        const struct patience *patience, struct err *err);
+
 /* start_group_read for the job's first start. ERR_DECISION also if an input is left out now: it
  * would begin later, at its oldest record. */
 MUST_CHECK bool topics_inputs_ask_group(const struct topics *topics, struct group_offset *items,

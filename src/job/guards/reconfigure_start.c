@@ -90,8 +90,8 @@ static enum start_move start_ask_move(const struct topics *topics)
                                                  .partition = topics->inputs.items[i].partition,
                                                  .time_ms = runtime->config->start_ms};
     }
-    if (list_offsets_get(runtime->admin[SIDE_INPUTS], topics_inputs_first(runtime->config), wanted,
-                         count, &patience, &ignored)) {
+    if (topics_inputs_ask_first(topics, topics_inputs_first(runtime->config), wanted, count,
+                                &patience, &ignored)) {
         move = start_choose_move(topics, wanted, count);
     }
     free(wanted);

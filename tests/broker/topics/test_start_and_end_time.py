@@ -116,6 +116,18 @@ def test_a_commit_marker_ends_neither_a_run_nor_a_jump(hourly):
     assert "reached the end: 2 records" in run(job, end=at(9))
 
 
+def test_a_commit_marker_begins_no_job_at_older_records(hourly):
+    job = hourly("transactional", range(8))
+    job.service.settings["batch.max.records"] = 2
+    run(job)
+    job.service.settings.update({"job.name": f"{job.name}-2", "ledger.path": job.service.folder / "second.db",
+                                 "input.topics": f"{job.name}-out", "output.topic": f"{job.name}-copy"})
+    assert "reached the end: 3 records" in run(job, at(5))
+    assert not re.search(CHANGED, run(job, at(4, ".001Z")))     # the same first record
+    assert recover("restart-from-beginning", job.service.file, "--set", f"input.start={at(6)}", "--yes").code == 0
+    assert "reached the end: 2 records" in run(job, at(6))
+
+
 @pytest.mark.parametrize(("kind", "cost", "hours"), [("ledger", "empties the tables", [1, 2, 3]),
                                                      ("idempotent", "topics get duplicates", [1, 2, 3, 3])])
 def test_an_earlier_start_names_the_command_that_goes_back(hourly, kind, cost, hours):

@@ -57,7 +57,7 @@ static bool ask_log(struct survey *survey, enum side side, enum offset_kind kind
 
 bool survey_ask_log(struct survey *survey, enum side side, enum offset_kind kind, struct err *err)
 {
-    return ask_log(survey, side, kind, survey->config->start_ms, false, err);
+    return ask_log(survey, side, kind, survey->config->start_ms, true, err);
 }
 
 bool survey_ask_span(struct survey *survey, enum side side, enum offset_kind end, struct err *err)
