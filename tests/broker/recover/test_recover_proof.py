@@ -120,6 +120,18 @@ def test_nothing_is_deleted_in_a_table_that_another_job_fills(drift):
     assert drift.ask("repair", "--delete", "--yes", "--force", code=0)["t"]["deleted"] == 101
 
 
+def test_the_rows_of_a_job_without_source_database_are_not_deleted(drift, new_case):
+    drift.create("t", PLAIN, THREE)
+    drift.run_job()
+    other = new_case({"in": 1}, **{"output.database": drift.copy.address, "output.table": "t", "output.create.topics": "true"})
+    other.feed((None, {"id": 9, "v": "other"}))
+    other.until_end()
+    error = drift.ask("repair", "--delete", "--yes", "--force", code=77)["t"]["error"]
+    assert ids(drift) == [1, 2, 3, 9]
+    drift.copy.run(error.split("run this in the copy: ")[1])
+    assert drift.ask("repair", "--delete", "--yes", "--force", code=0)["t"]["deleted"] == 1
+
+
 def test_compare_refuses_another_database_and_the_copy_s_standby(drift):
     with Postgres() as server:
         drift.copy = server.create("shop")

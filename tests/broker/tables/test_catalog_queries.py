@@ -20,6 +20,7 @@ def first_row(database, path):
 def test_each_file_runs_in_psql(database):
     database.run(ORDERS)
     database.run("CREATE TABLE oncesink_source AS SELECT 'shop' AS job, 'orders' AS copy")
+    database.run("CREATE TABLE oncesink_job (job text, offsets jsonb)")
     database.run("CREATE TABLE sales_4 (month text)")
     database.run("CREATE TABLE sales (month int) PARTITION BY LIST (month)")
     paths = [*TOP.glob("src/postgres/*.sql"), *TOP.glob("tools/recover/compare/*.sql")]

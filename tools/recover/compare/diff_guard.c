@@ -9,6 +9,7 @@
 
 #include "base/strbuf.h"
 #include "base/strlist.h"
+#include "config/config_inputs.h"
 #include "table/change/change.h"
 #include "table/target/target.h"
 
@@ -77,12 +78,29 @@ static bool guard_find_deletes(struct diff_guard *guard, struct diff *diff,
     return ok;
 }
 
+/* A job that has read one of this job's topics, such as its predecessor, has written no other
+ * rows from that topic. */
+static bool guard_find_other_job(struct diff_guard *guard, struct diff *diff,
+                                 const struct diff_table *table, struct err *err)
+{
+    struct strlist jobs = {0};
+    bool ok = guard_ask_names(diff, table, FILLING_JOBS_SQL, &jobs, err);
+
+    for (size_t i = 0; guard->other_job == NULL && i < jobs.count; i++) {
+        const char *topic = postgres_text(diff->servers[IN_COPY], (int)i, 1);
+
+        if (strcmp(jobs.items[i], diff->config->job_name) != 0 &&
+            (topic[0] == '\0' || !config_inputs_has(diff->config, topic))) {
+            guard->other_job = strbuf_quote(jobs.items[i], '\'');
+        }
+    }
+    strlist_deinit(&jobs);
+    return ok;
+}
+
 bool diff_guard_init(struct diff_guard *guard, struct diff *diff, const struct diff_table *table,
                      struct err *err)
 {
-    struct strlist jobs = {0};
-    bool ok;
-
     *guard = (struct diff_guard){0};
     if (!diff->options.is_for_repair || table->refusal != NULL) {
         return true;
@@ -92,19 +110,12 @@ bool diff_guard_init(struct diff_guard *guard, struct diff *diff, const struct d
         !guard_find_deletes(guard, diff, table, err)) {
         return false;
     }
-    ok = (diff->highest_xid == 0 ||
-          diff_find_newer_row(diff, table, IN_SOURCE, &diff->source, diff->highest_xid,
-                              &guard->has_newer_row, err)) &&
-         (!guard->has_newer_row ||
-          guard_ask_names(diff, table, UNIQUE_COLUMNS_SQL, &guard->unique_columns, err)) &&
-         (!diff->options.deletes || guard_ask_names(diff, table, FILLING_JOBS_SQL, &jobs, err));
-    for (size_t i = 0; guard->other_job == NULL && i < jobs.count; i++) {
-        if (strcmp(jobs.items[i], diff->config->job_name) != 0) {
-            guard->other_job = strbuf_quote(jobs.items[i], '\'');
-        }
-    }
-    strlist_deinit(&jobs);
-    return ok;
+    return (diff->highest_xid == 0 ||
+            diff_find_newer_row(diff, table, IN_SOURCE, &diff->source, diff->highest_xid,
+                                &guard->has_newer_row, err)) &&
+           (!guard->has_newer_row ||
+            guard_ask_names(diff, table, UNIQUE_COLUMNS_SQL, &guard->unique_columns, err)) &&
+           (!diff->options.deletes || guard_find_other_job(guard, diff, table, err));
 }
 
 void diff_guard_deinit(struct diff_guard *guard)
@@ -183,8 +194,9 @@ void diff_guard_finish(const struct diff_guard *guard, const struct diff *diff,
         err_set(&table->err, ERR_DECISION, 0,
                 "no row is deleted, since the job %s fills this table, too. If that job is retired "
                 "and its rows may go, run this in the copy: DELETE FROM oncesink_source WHERE job "
-                "= %s",
-                guard->other_job, guard->other_job);
+                "= %s; UPDATE oncesink_job SET offsets = offsets #- CASE jsonb_typeof(offsets) "
+                "WHEN 'object' THEN '{tables}'::text[] ELSE '{0,tables}' END WHERE job = %s",
+                guard->other_job, guard->other_job, guard->other_job);
     } else if (table->withheld[DIFF_MISSING] > 0 && guard->insert_refusal != NULL) {
         err_set(&table->err, ERR_DECISION, 0, "no row is inserted, since %s",
                 guard->insert_refusal);
