@@ -13,6 +13,7 @@
 #include "base/clamp.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "config/config_tools.h"
 #include "job/core/output_scan.h"
 #include "job/core/ownership.h"
 #include "job/stage/stage.h"
@@ -38,6 +39,7 @@ struct look {
     bool has_warned;
     struct ledger_outputs rows;
     struct strlist topics;
+    struct strlist unreadable;     /* those among them that lack the ACL Read */
     struct listed_offset *offsets; /* these and the next two: one for each partition */
     int64_t *places;               /* the ledger's (R6, the place); −1 = it has none */
     struct range_span *spans;
@@ -144,18 +146,6 @@ static void look_list_topics(struct look *look)
     }
 }
 
-static void look_warn(struct look *look, const char *topic, const char *why)
-{
-    if (!look->has_warned) {
-        log_warning("cannot find out whether this is the newest ledger: the consumer group has no "
-                    "offsets from this job, and '%s' %s. An older ledger duplicates all records "
-                    "that were delivered after it. If the ledger is a backup, stop the job, and "
-                    "see oncesink-recover(8), 'A lost or damaged ledger'",
-                    topic, why);
-    }
-    look->has_warned = true;
-}
-
 static int64_t look_place(const struct look *look, const struct topic_info *info, int32_t partition)
 {
     const int64_t at = ledger_outputs_find(&look->rows, info->topic, partition);
@@ -169,10 +159,10 @@ static int64_t look_place(const struct look *look, const struct topic_info *info
 static void look_add_partitions(struct look *look, const char *topic, const struct topic_info *info)
 {
     if (info->partitions > 0 && info->rights_known && !info->may_read) {
-        if (!look->is_named && !look->run->skips_tail) {
-            look_warn(look, topic, "may not be read by the job's user");
+        if (look->is_named || look->run->skips_tail || (look->is_new && look->is_anew)) {
+            return;
         }
-        return;
+        strlist_add(&look->unreadable, mem_text(topic));
     }
     for (int32_t partition = 0; partition < info->partitions; partition++) {
         const int64_t place = look_place(look, info, partition);
@@ -233,8 +223,14 @@ static bool look_counts_other_ledger(struct look *look, size_t span)
         /* Today's SQL may never send to a topic that it hasn't named yet. */
         return is_alone && !look->is_anew && (look->is_new || look->is_named);
     }
-    if (!is_alone) { /* it may be a former member's */
-        look_warn(look, look->spans[span].topic, "has records of another ledger of this job");
+    if (!is_alone && !look->has_warned) { /* it may be a former member's */
+        log_warning(
+            "cannot find out whether this is the newest ledger: the consumer group has no offsets "
+            "from this job, and '%s' has records of another ledger of this job. An older ledger "
+            "duplicates all records that were delivered after it. If the ledger is a backup, stop "
+            "the job, and see oncesink-recover(8), 'A lost or damaged ledger'",
+            look->spans[span].topic);
+        look->has_warned = true;
     }
     return is_alone;
 }
@@ -347,7 +343,32 @@ static bool look_read_first_copies(struct look *look, const struct range_span *s
     return look_read(look, err);
 }
 
-/* Without headers. The offset after a place is that of the transaction's marker. */
+/* The offset after a place is that of the transaction's marker. */
+static int64_t look_first_unknown(const struct look *look, size_t at, int64_t from)
+{
+    return clamp(look->places[at] <= 0 ? 0 : look->places[at] + 1, from, INT64_MAX);
+}
+
+/* Offsets need no ACL Read. If they show only records that the ledger knows, none is read. */
+static bool look_pass_unreadable(struct look *look, size_t at, struct range_span *skipped,
+                                 struct err *err)
+{
+    const struct config *config = look->run->runtime->config;
+    struct range_span *span = &look->spans[at];
+
+    if (look_first_unknown(look, at, skipped->from) >= span->until) {
+        skipped->from = skipped->until = span->from = span->until;
+        return true;
+    }
+    return err_set(err, ERR_DECISION, RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED,
+                   "group '%s' has no offsets from this job, and '%s' has records that this ledger "
+                   "doesn't know. To find out whether the job has sent them, its user needs the "
+                   "ACL Read on that topic: %s",
+                   config->group_id, span->topic,
+                   config_tools_grant(config, SIDE_OUTPUTS, "Read", "topic", span->topic).text);
+}
+
+/* Without headers. */
 static bool look_count_unknown(struct look *look, struct err *err)
 {
     struct earlier_run *run = look->run;
@@ -356,8 +377,7 @@ static bool look_count_unknown(struct look *look, struct err *err)
 
     for (size_t i = 0; i < look->count; i++) {
         const struct range_span *span = &look->spans[i];
-        const int64_t known = look->places[i] <= 0 ? 0 : look->places[i] + 1;
-        const int64_t from = span->from > known ? span->from : known;
+        const int64_t from = look_first_unknown(look, i, span->from);
 
         if (from < span->until) {
             run->unknown += span->until - from;
@@ -427,10 +447,13 @@ static bool look_through(struct look *look, struct err *err)
             !has_headers || (look->places[i] >= 0 && !look->is_new && !look->is_named);
 
         skipped[i].until = clamp(reads_all ? 0 : end - TAIL_OFFSETS, skipped[i].from, INT64_MAX);
-        has_skipped |= skipped[i].from < skipped[i].until;
         look->spans[i] = skipped[i];
         look->spans[i].from = look->run->skips_tail ? end : skipped[i].until;
         look->spans[i].until = end;
+        if (has_headers && strlist_has(&look->unreadable, skipped[i].topic)) {
+            ok = look_pass_unreadable(look, i, &skipped[i], err);
+        }
+        has_skipped |= skipped[i].from < skipped[i].until;
     }
     ok = ok && (has_headers ? look_read(look, err) : look_count_unknown(look, err)) &&
          (!has_skipped || !seeks_first_copies || look_read_first_copies(look, skipped, err));
@@ -511,6 +534,7 @@ bool earlier_run_check(struct earlier_run *run, struct err *err)
     free(look.places);
     free(look.offsets);
     strlist_deinit(&look.topics);
+    strlist_deinit(&look.unreadable);
     ledger_outputs_deinit(&look.rows);
     return ok;
 }

@@ -25,8 +25,8 @@ struct earlier_run {
 };
 
 /* Reads the outputs of the settings and those that the ledger knows, or else `named`. A topic that
- * is missing or forbidden stops nothing. ERR_DECISION with the way out: a record shows a newer
- * ledger or another one, or has no header that could tell. Or a new ledger has no outputs, and its
+ * is missing stops nothing. ERR_DECISION with the way out: a record shows a newer ledger or another
+ * one, has no header that could tell, or may not be read. Or a new ledger has no outputs, and its
  * group has lost its offsets. */
 MUST_CHECK bool earlier_run_check(struct earlier_run *run, struct err *err);
 

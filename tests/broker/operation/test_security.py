@@ -372,6 +372,27 @@ def test_a_missing_acl_ends_the_start(at, new_job, which):
     job.assert_exactly_once(COUNT)
 
 
+def test_an_output_that_may_not_be_read_hides_no_stale_ledger(at, new_job, tmp_path):
+    (tmp_path / "p.sql").write_text("INSERT INTO output (value) SELECT 'x' FROM batch")
+    job = new_job(settings={**TRANSACTIONAL, "pipeline.sql": tmp_path / "p.sql"})
+    service, output, backup = job.service, f"{job.name}-out", tmp_path / "backup.db"
+    at("acls", user=job.name, acls=rights(job))
+    assert service.run("--until-end") == 0, service.log_tail()
+    assert recover("backup", service.file, backup).code == 0
+    job.feed(COUNT, first=COUNT)
+    assert service.run("--until-end") == 0, service.log_tail()
+    at("acls", user=job.name, acls=[["topic", output, "read"]], remove=True)
+    at("delete_group", group=job.name)
+    assert service.run("--until-end") == 0, service.log_tail()      # the newest ledger knows all records
+    ends = at("ends", topics=[output])
+    at("delete_group", group=job.name)
+    service.settings["ledger.path"] = backup
+    assert service.run("--until-end") == 77 and "needs the ACL Read" in service.log(), service.log_tail()
+    at("acls", user=job.name, acls=rights(job))
+    assert service.run("--until-end") == 77 and "stale" in service.log(), service.log_tail()
+    assert at("ends", topics=[output]) == ends
+
+
 def test_a_transactional_id_that_may_not_be_used_ends_the_start(at, new_job):
     job = new_job(settings=TRANSACTIONAL)
     at("acls", user=job.name,
