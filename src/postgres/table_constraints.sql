@@ -1,6 +1,6 @@
 -- What a row can break by its own values, for postgres_suspects.c.
 --
---     psql -v table=16384 -f table_constraints.sql
+--     psql -v table="'orders'::regclass" -f table_constraints.sql
 --
 -- There is a row for each column, and then one for each CHECK and foreign key:
 --
