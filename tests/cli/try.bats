@@ -320,7 +320,7 @@ SAMPLE
     refused '[{"payload":""}]' "isn't an object of JSON: each record needs a line of its own; jq -c '.[]' makes"
     refused '{"value":""}' 'has no `payload`'
     refused '{"topic":"x","payload":""}' "its \`topic\` isn't in input.topics"
-    refused '{"partition":5000000000,"payload":""}' "its \`partition\` can't be"
+    refused '{"partition":5000000000,"payload":""}' "its \`partition\` is too large"
     refused '{"offset":5,"payload":""}' 'offsets must ascend in each partition'
     : >sample
     run_it --try

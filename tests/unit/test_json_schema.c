@@ -160,7 +160,7 @@ static void a_value_is_checked_by_each_keyword(void **state)
          "a: is missing"},
         {"{'oneOf':[{'minimum':1},{'maximum':2}]}", "3", "2", "fits several"},
         {"{'anyOf':[{'const':1},{'const':2}]}", "2", "3", "fits no part"},
-        {"{'allOf':[{},{'not':{'const':1}}]}", "2", "1", "is such a value"},
+        {"{'allOf':[{},{'not':{'const':1}}]}", "2", "1", "is a forbidden value"},
         {"{'if':{'minimum':5},'then':{'const':7}}", "1", "6", "is another value"},
         {"{'items':{'$ref':'#','maxItems':0},'type':'array'}", "[[[]]]", "[[1]]",
          "[0][0]: has the type"},
@@ -193,8 +193,8 @@ static void patterns_multiples_and_unique_items_are_checked(void **state)
     assert_check(MAIL, "'a,b@x.de'", "doesn");
     assert_check("{'oneOf':[{'pattern':'a'},{'pattern':'b'}]}", "'b'", "");
     assert_check("{'multipleOf':0.01}", "19.99", "");
-    assert_check("{'multipleOf':0.01}", "19.991", "is no such multiple");
-    assert_check("{'multipleOf':2}", "9007199254740993", "is no such multiple");
+    assert_check("{'multipleOf':0.01}", "19.991", "is not a multiple");
+    assert_check("{'multipleOf':2}", "9007199254740993", "is not a multiple");
     assert_check("{'uniqueItems':true}", "[1,'1',[1]]", "");
     assert_check("{'uniqueItems':true}", "[1,2,1.0]", "has an item twice");
 }

@@ -183,7 +183,7 @@ static void assert_refused(const struct proto_message *message, const char *byte
 static void damaged_bytes_are_refused(void **state)
 {
     static const char CUT[] =
-        "the bytes are no shop.Order: they are truncated, damaged, or another message";
+        "the bytes are not a valid shop.Order: they are truncated, damaged, or another message";
     char deep[3000];
     size_t size = sizeof(deep);
     struct proto *proto = schema(ORDER);
@@ -267,10 +267,10 @@ static void a_duration_with_two_signs_is_refused(void **state)
     struct proto *proto = schema("import 'google/protobuf/duration.proto';");
 
     (void)state;
-    assert_refused(named(proto, "google.protobuf.Duration"),
-                   BYTES("\x08\x01\x10\xff\xff\xff\xff\x0f"),
-                   "the bytes are no google.protobuf.Duration: they are truncated, damaged, or "
-                   "another message");
+    assert_refused(
+        named(proto, "google.protobuf.Duration"), BYTES("\x08\x01\x10\xff\xff\xff\xff\x0f"),
+        "the bytes are not a valid google.protobuf.Duration: they are truncated, damaged, or "
+        "another message");
     proto_free(proto);
 }
 

@@ -120,7 +120,8 @@ static void what_does_not_fit_is_named(void **state)
          "the field 'unit_price' of shop.Order is there twice"},
         {"[]", NULL, "the field 'value' of shop.Order wants an object, not []"},
         {"{\"unit_price\":", NULL,
-         "a shop.Order is made of JSON, and this is none: unexpected end of data at byte 14"},
+         "a shop.Order must be given as JSON, and this isn't JSON: unexpected end of data at byte "
+         "14"},
     };
     struct proto *proto = schema(ORDER);
     struct buffer datum = {0};

@@ -19,7 +19,7 @@ MEMORY_S = 600      # of this broker, for producers
 DAY_S = 86400
 FORGET_S = 0.5      # by then it has looked whom to forget
 REPLACED = "replacing the producer"
-NOT_RETRIED = "may not recognise records with such old timestamps"
+NOT_RETRIED = "may not detect duplicates of records with such old timestamps"
 ATTEMPTS_MAX = 5    # of a test that must meet a moment
 
 

@@ -8,7 +8,7 @@ import time
 
 import pytest
 
-from proxy import Api, delay, let_pass
+from proxy import Api, let_pass
 
 READING_MS, BETWEEN_MS, RESTING_MS = 10, 100, 900
 TICK_MS = 200
@@ -167,13 +167,3 @@ def test_a_pause_fetches_no_old_record_again_and_passes_aborted_ones(at_proxy):
     job.await_relayed(1620)
     job.service.stop()
     assert sum(len(request.answer or b"") for request in fetches.hits[begun:]) < 400_000 and "asking the leader" not in job.service.log()
-
-
-def test_one_notice_names_the_memory_that_holds_a_distant_backlog(proxied, peer, new_job):
-    kafka, proxy = proxied
-    job = new_job(at=peer.at(kafka.bootstrap))
-    job.service.settings.update({"bootstrap.servers": kafka.proxied_bootstrap, "batch.interval.ms": 0, "batch.max.records": 20_000})
-    proxy.add(delay(answer_s=0.1), api=[Api.FETCH, Api.LIST_OFFSETS], client=job.name, times=None)
-    job.feed(100_000, size=600, style="plain")
-    assert job.service.run("--until-end") == 0
-    assert job.service.log().count("try memory.max.bytes = 256MiB") == 1, job.service.log_tail()

@@ -59,7 +59,7 @@ def test_a_persons_write_transaction_is_waited_out_and_named(new_job):
     shell.stdin.flush()
     assert shell.stdout.readline() == "locked\n"
     job.feed(100, first=100)
-    job.service.await_log(f"warning: ledger .* process {shell.pid} has had .* end it there, or: kill {shell.pid}")
+    job.service.await_log(f"warning: ledger .* process {shell.pid} has had .* end that transaction, or: kill {shell.pid}")
     assert job.tally()["records"] == 100        # nothing without a durable plan
     assert job.service.running()
     shell.stdin.write("ROLLBACK;\n.quit\n")

@@ -205,7 +205,7 @@ def test_a_target_must_be_ahead_and_within_the_stable_log(new_case, topics):
         stranger.result()
 
 
-@pytest.mark.parametrize("kind, witness", [("mirror", "has a mark"), ("database", "the database")])
+@pytest.mark.parametrize("kind, witness", [("mirror", "group has offsets"), ("database", "the database")])
 def test_only_the_newest_ledger_of_a_settled_lone_job_jumps(new_case, database, kind, witness):
     story = Story(new_case, "transactional", database if kind == "database" else None)
     backup = copy_of(story.service)

@@ -14,7 +14,7 @@ from kafka import Kafka
 from shared_sql import group_offsets
 from trouble import await_true
 
-DOUBT = "No mark has the input's topic id"
+DOUBT = "offsets don't include the input's topic id"
 HARMS = {"restore_ledger": "reconcile", "lose_ledger": "rebuild"}
 
 

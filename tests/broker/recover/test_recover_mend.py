@@ -176,7 +176,7 @@ def test_the_mark_of_another_ledger_is_no_evidence(new_job):
     other.service.settings["input.topics"] = f"{job.name}-in"
     other.feed(10)
     refuse_to_run(other, "another ledger", "another job.name is for another job, which copies everything")
-    assert "mark of ledger" in refused("reconcile", other.service.file, "--yes")
+    assert "an offset from ledger" in refused("reconcile", other.service.file, "--yes")
     other.service.settings["job.name"] = other.name     # the way out
     other.service.settings["input.topics"] = f"{other.name}-in"
     put_away(other.service)

@@ -59,7 +59,7 @@ def test_sql_that_names_topics_begins_only_when_a_person_says_so(new_job):
     feed(job, 1, 2)
     job.until_end(77)
     checked = subprocess.run([program(), "--check=brokers", job.service.file], capture_output=True, text=True, timeout=120)
-    assert "can't tell then whether it has run before" in checked.stdout, checked
+    assert "cannot determine whether it has run before" in checked.stdout, checked
     assert "if this is its first start: oncesink-recover reconcile" in job.service.log()
     lose_ledger(job.service)
     assert "The job begins at 0" in recover("reconcile", job.service.file, "--yes").text
@@ -123,7 +123,7 @@ def test_a_record_that_the_output_refuses_stops_the_job(new_job, topics):
     job.feed((None, "small"), (None, noise(5000)))
     job.until_end(77)
     assert "is refused by" in job.service.log() and job.read("out") == []
-    assert "nothing could tell whether a retry was committed" in recover("retry", job.service.file).complaint
+    assert "could not determine whether the retry was committed" in recover("retry", job.service.file).complaint
 
 
 def test_a_late_forget_keeps_what_another_member_has_read_of_the_new_topic(new_job, topics):

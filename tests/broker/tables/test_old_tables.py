@@ -73,7 +73,7 @@ def test_a_rebuilt_ledger_knows_the_old_tables_or_says_that_it_does_not(new_case
     for file in case.service.folder.glob("ledger.db*"):
         file.unlink()
     answer = do("rebuild", case.service.ledger, case.service.file)
-    assert ("no longer find their rows" in answer.complaint) == (writer == "0.4"), answer
+    assert ("no longer match their rows" in answer.complaint) == (writer == "0.4"), answer
     if writer != "0.4":
         case.feed((key, {"v": "after"}))
         case.until_end()
