@@ -90,9 +90,12 @@ static void check_ownership(struct check *check, const struct mark_found *found)
                               .metadata = &check->metadata,
                               .patience = &check->patience,
                               .has_marks = found->has_mark};
-    const bool needs_look =
-        runtime.identity->batch == 0 || (check->config->provenance != PROVENANCE_HEADERS &&
-                                         runtime.identity->batch == runtime.identity->settled);
+    /* The ledgers for which check_earlier_run looks at a start. */
+    const bool is_unseen = check->config->provenance != PROVENANCE_HEADERS ||
+                           (check->config->pipeline_sql != NULL &&
+                            check->config->delivery == DELIVERY_TRANSACTIONAL && !found->has_mark);
+    const bool needs_look = runtime.identity->batch == 0 ||
+                            (is_unseen && runtime.identity->batch == runtime.identity->settled);
     struct err err;
 
     if (check->config->group_share) {
@@ -103,7 +106,7 @@ static void check_ownership(struct check *check, const struct mark_found *found)
         ownership_refuse(&runtime, found->verdict, &found->text, &err);
         check_fault(check, "%s", err.text);
     } else if (needs_look && !earlier_run_check(&run, &err) &&
-               (run.is_other_ledger || run.unknown > 0)) {
+               (run.is_other_ledger || run.unknown > 0 || run.is_unreadable)) {
         check_fault(check, "%s", err.text);
     }
 }

@@ -360,6 +360,7 @@ static bool look_pass_unreadable(struct look *look, size_t at, struct range_span
         skipped->from = skipped->until = span->from = span->until;
         return true;
     }
+    look->run->is_unreadable = true;
     return err_set(err, ERR_DECISION, RD_KAFKA_RESP_ERR_TOPIC_AUTHORIZATION_FAILED,
                    "group '%s' has no offsets from this job, and '%s' has records that this ledger "
                    "doesn't know. To find out whether the job has sent them, its user needs the "
