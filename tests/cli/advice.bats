@@ -17,7 +17,7 @@ advise() {
     head -c 100000 /dev/zero | dd of=orders.db bs=4096 seek=1 conv=notrunc status=none
     run oncesinkd "$@" job.conf
     [ "$status" -eq 65 ]
-    advice=${output##*move the file away, then run: }
+    advice=${output##*move these files away, then run: }
 }
 
 paste_elsewhere() { run bash -c "cd .. && $advice"; }

@@ -43,8 +43,7 @@ static bool columns_check_durable(const struct table_def *def, struct err *err)
     if (def->postgres.is_foreign) {
         return err_set(err, ERR_SETTINGS, 0,
                        "%s is a foreign table, which commits apart from oncesink_job, so a crash "
-                       "could duplicate its rows. Fill an ordinary table, or let a new job write "
-                       "to the server that has this table",
+                       "could duplicate its rows. Fill an ordinary table instead",
                        def->name);
     }
     return def->postgres.unlogged == NULL ||

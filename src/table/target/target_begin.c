@@ -118,7 +118,8 @@ static bool topic_check_side_effects(struct targets *targets, const struct topic
         return err_set(
             err, ERR_SETTINGS, 0,
             "a delete in %s cascades to %s (ON DELETE), and the job fills both. If the job reads a "
-            "parent's delete late, the cascade would delete newer child rows. The source sends the "
+            "parent's delete late, the cascade would delete or change newer child rows. The source "
+            "sends the "
             "child's changes itself; see oncesink-debezium(7), Foreign keys and triggers. Drop "
             "that foreign key, or %s",
             parent->def->name, target->def->name, replica);
@@ -159,16 +160,16 @@ bool targets_check_side_effects(struct targets *targets, struct err *err)
 static void warn_of_cascade(const struct table_def *child, const struct table_def *parent,
                             bool has_mysql)
 {
-    warning_say(WARN_CASCADE, child->subject,
-                "a delete in %s cascades to %s (ON DELETE), and the job fills both. If the job "
-                "reads a parent's delete late, the cascade deletes newer child rows. %s; see "
-                "oncesink-debezium(7), Foreign keys and triggers",
-                parent->name, child->name,
-                has_mysql
-                    ? "Keep the cascade all the same, unless the source is MySQL 9.6 or later"
-                    : "If the child's topic has its own deletes, as from PostgreSQL but not "
-                      "from MySQL or MariaDB, add options=-csession_replication_role%3Dreplica "
-                      "to output.database");
+    warning_say(
+        WARN_CASCADE, child->subject,
+        "a delete in %s cascades to %s (ON DELETE), and the job fills both. If the job "
+        "reads a parent's delete late, the cascade deletes or changes newer child rows. %s; see "
+        "oncesink-debezium(7), Foreign keys and triggers",
+        parent->name, child->name,
+        has_mysql ? "Keep the cascade all the same, unless the source is MySQL 9.6 or later"
+                  : "If the child's topic has its own deletes, as from PostgreSQL but not "
+                    "from MySQL or MariaDB, add options=-csession_replication_role%3Dreplica "
+                    "to output.database");
 }
 
 void targets_warn_of_cascades(struct targets *targets)
