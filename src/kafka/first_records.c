@@ -149,7 +149,7 @@ void first_records_end(struct first_records *records)
 }
 
 /* At most FIRST_RECORDS_MAX items. */
-static bool first_records_pass_some(struct first_records *records, struct listed_offset **items,
+static bool first_records_pass_some(struct first_records *records, struct listed_offset *items,
                                     size_t count, const struct patience *patience, struct err *err)
 {
     struct first_record found[FIRST_RECORDS_MAX] = {0};
@@ -157,10 +157,10 @@ static bool first_records_pass_some(struct first_records *records, struct listed
     bool ok = true;
 
     for (size_t i = 0; i < count; i++) {
-        found[i] = (struct first_record){.topic = items[i]->topic,
-                                         .partition = items[i]->partition,
-                                         .offset = items[i]->offset,
-                                         .since_ms = items[i]->time_ms};
+        found[i] = (struct first_record){.topic = items[i].topic,
+                                         .partition = items[i].partition,
+                                         .offset = items[i].offset,
+                                         .since_ms = items[i].time_ms};
     }
     wait_init(&wait, patience);
     first_records_ask(records, found, count);
@@ -174,9 +174,9 @@ static bool first_records_pass_some(struct first_records *records, struct listed
     for (size_t i = 0; ok && i < count; i++) {
         if (found[i].answer == FIRST_RECORD_FAILED) {
             return err_set(err, ERR_TEMPORARY, 0, "'%s'[%d] is missing, or may not be read",
-                           items[i]->topic, (int)items[i]->partition);
+                           items[i].topic, (int)items[i].partition);
         }
-        items[i]->offset = found[i].found_offset;
+        items[i].offset = found[i].found_offset;
     }
     return ok;
 }
@@ -184,10 +184,8 @@ static bool first_records_pass_some(struct first_records *records, struct listed
 bool first_records_find_time(const struct time_search *search, struct listed_offset *items,
                              size_t count, const struct patience *patience, struct err *err)
 {
-    struct listed_offset **read = mem_array(count, sizeof(struct listed_offset *));
     int64_t *from = mem_array(count, sizeof(*from));
     struct first_records *records = NULL;
-    size_t read_count = 0;
     bool is_told = false;
     bool ok;
 
@@ -207,19 +205,15 @@ bool first_records_find_time(const struct time_search *search, struct listed_off
             is_told = true;
         }
         items[i].offset = is_doubtful ? from[i] : items[i].offset;
-        if (is_doubtful || search->passes_older) {
-            read[read_count++] = &items[i];
-        }
     }
-    ok = ok && (read_count == 0 || first_records_new(search->config, &records, err));
-    for (size_t at = 0; ok && at < read_count; at += FIRST_RECORDS_MAX) {
-        size_t some = read_count - at < FIRST_RECORDS_MAX ? read_count - at : FIRST_RECORDS_MAX;
+    ok = ok && (count == 0 || first_records_new(search->config, &records, err));
+    for (size_t at = 0; ok && at < count; at += FIRST_RECORDS_MAX) {
+        size_t some = count - at < FIRST_RECORDS_MAX ? count - at : FIRST_RECORDS_MAX;
 
-        ok = first_records_pass_some(records, read + at, some, patience, err) ||
+        ok = first_records_pass_some(records, items + at, some, patience, err) ||
              err_wrap(err, "cannot find the first records of that time");
     }
     first_records_free(records);
     free(from);
-    free(read);
     return ok;
 }

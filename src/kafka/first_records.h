@@ -61,12 +61,12 @@ struct time_search {
     const struct config *config;
     rd_kafka_t *admin;                /* of the inputs' cluster */
     const struct topic_sides *topics; /* tell which inputs are compacted */
-    /* The broker's search also finds transaction markers, which have the time of their commit. Then
-     * records that a mirror has written are older. This reads on, past such records. */
-    bool passes_older;
 };
 
 /* Sets each item's offset to its first record of time_ms or later, or to the log's end.
+ *
+ * The broker's search also finds transaction markers, which have the time of their commit. Records
+ * that a mirror has written are older, so this reads on to the record.
  *
  * A broker finds no record if compaction has emptied the last batch of the segment that it
  * searches. Timestamps needn't rise, so such a partition is read, from the offset that the item has

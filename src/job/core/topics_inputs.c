@@ -150,8 +150,7 @@ bool topics_inputs_ask_first(const struct topics *topics, enum offset_kind from,
 {
     const struct time_search search = {.config = topics->runtime->config,
                                        .admin = topics->runtime->admin[SIDE_INPUTS],
-                                       .topics = &topics->metadata,
-                                       .passes_older = true};
+                                       .topics = &topics->metadata};
 
     return from == OFFSET_AT_TIME
                ? first_records_find_time(&search, items, count, patience, err)

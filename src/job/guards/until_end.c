@@ -81,8 +81,7 @@ static bool until_end_ask(struct planner *planner, int64_t end_time_ms, struct e
     const struct patience patience = loop_patience(&runtime->loop, RECORDS_WAIT_MS);
     const struct time_search search = {.config = runtime->config,
                                        .admin = runtime->admin[SIDE_INPUTS],
-                                       .topics = &planner->topics->metadata,
-                                       .passes_older = true};
+                                       .topics = &planner->topics->metadata};
     const size_t count = end_time_ms < 0 ? 0 : planner->goal_count;
     struct listed_offset *at_time = mem_array(count, sizeof(*at_time));
     bool ok;

@@ -103,7 +103,7 @@ def test_a_run_waits_neither_for_an_open_transaction_nor_for_the_future(hourly, 
     assert job.hours() == [0, 1]
 
 
-def test_a_commit_marker_ends_neither_a_run_nor_a_jump(hourly):
+def test_a_commit_marker_ends_no_run_jump_or_rewind(hourly):
     """The broker's search by time also finds markers, and a mirror's are younger than its records."""
     job = hourly("transactional", range(8))
     job.service.settings["batch.max.records"] = 2
@@ -114,6 +114,8 @@ def test_a_commit_marker_ends_neither_a_run_nor_a_jump(hourly):
     assert "reached the end: 3 records" in run(job, end=at(3))
     assert recover("skip", job.service.file, "--to-time", at(6), "--reason", "old", "--yes").code == 0
     assert "reached the end: 2 records" in run(job, end=at(9))
+    assert recover("rewind", job.service.file, "--to-time", at(5), "--yes").code == 0
+    assert "reached the end: 3 records" in run(job, end=at(9))
 
 
 def test_a_commit_marker_begins_no_job_at_older_records(hourly):

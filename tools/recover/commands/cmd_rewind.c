@@ -103,7 +103,7 @@ static bool choose_targets(struct survey *survey, struct err *err)
             return ok;
         }
     }
-    ok = moved_inputs_choose(survey, false, err);
+    ok = moved_inputs_choose(survey, err);
     for (size_t i = 0; ok && line->to_batch != INT64_MAX && i < inputs->count; i++) {
         struct survey_partition *partition = &inputs->items[i];
 
@@ -244,7 +244,7 @@ static bool refuse_rewind(struct survey *survey, struct err *err)
 
     survey->patience = (struct patience){.timeout_ms = REFUSAL_WAIT_MS};
     if (may_point_forwards(&survey->line) && survey_ask_topics(survey, &ignored) &&
-        moved_inputs_keep_read(survey, &ignored) && moved_inputs_choose(survey, false, &ignored)) {
+        moved_inputs_keep_read(survey, &ignored) && moved_inputs_choose(survey, &ignored)) {
         jump = find_jump(survey);
     }
     if (jump != NULL) {

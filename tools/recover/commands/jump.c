@@ -124,7 +124,7 @@ static bool jump_choose_targets(struct survey *survey, struct err *err)
         answer_add(&survey->answer,
                    "--to-time is in the future. Only records that exist now are skipped.");
     }
-    ok = moved_inputs_choose(survey, true, err) &&
+    ok = moved_inputs_choose(survey, err) &&
          survey_ask_span(survey, SIDE_INPUTS, OFFSET_LOG_END, err) &&
          survey_ask_log(survey, SIDE_INPUTS, OFFSET_LAST_STABLE, err);
 

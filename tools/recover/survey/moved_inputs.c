@@ -45,12 +45,12 @@ bool moved_inputs_keep_read(struct survey *survey, struct err *err)
     return true;
 }
 
-bool moved_inputs_choose(struct survey *survey, bool passes_older, struct err *err)
+bool moved_inputs_choose(struct survey *survey, struct err *err)
 {
     const struct survey_side *inputs = &survey->partitions[SIDE_INPUTS];
     const bool has_time = survey->line.to_time_ms >= 0;
 
-    if (has_time && !survey_ask_to_time(survey, passes_older, err)) {
+    if (has_time && !survey_ask_to_time(survey, err)) {
         return false;
     }
     for (size_t i = 0; i < inputs->count; i++) {

@@ -13,8 +13,8 @@ MUST_CHECK bool moved_inputs_check_settled(const struct survey *survey, struct e
 MUST_CHECK bool moved_inputs_keep_read(struct survey *survey, struct err *err);
 
 /* Sets each `to` as --to or --to-time says, else to the job's next offset. ERR_USAGE: --to names
- * another partition. `passes_older`: as in struct time_search. */
-MUST_CHECK bool moved_inputs_choose(struct survey *survey, bool passes_older, struct err *err);
+ * another partition. */
+MUST_CHECK bool moved_inputs_choose(struct survey *survey, struct err *err);
 
 /* An unclean leader election may have cut their logs. Sets each `to` to the first offset where the
  * log has another record than the job has read there; to the job's next offset if there is none.

@@ -265,8 +265,8 @@ MUST_CHECK bool survey_ask_log(struct survey *survey, enum side side, enum offse
 MUST_CHECK bool survey_ask_span(struct survey *survey, enum side side, enum offset_kind end,
                                 struct err *err);
 
-/* Fills the inputs' log[OFFSET_AT_TIME] for --to-time. `passes_older`: as in struct time_search. */
-MUST_CHECK bool survey_ask_to_time(struct survey *survey, bool passes_older, struct err *err);
+/* Fills the inputs' log[OFFSET_AT_TIME] for --to-time. */
+MUST_CHECK bool survey_ask_to_time(struct survey *survey, struct err *err);
 
 /* Sets each input's `began` to where auto.offset.reset says. `is_new`: the job has no offsets, so
  * group:NAME counts (I6, another group's offsets). */

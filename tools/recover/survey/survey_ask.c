@@ -25,14 +25,12 @@ enum {
 /* ---- logs ---- */
 
 static bool ask_log(struct survey *survey, enum side side, enum offset_kind kind, int64_t time_ms,
-                    bool passes_older, struct err *err)
+                    struct err *err)
 {
     struct survey_side *partitions = &survey->partitions[side];
     struct listed_offset *items = mem_array(partitions->count, sizeof(*items));
-    const struct time_search search = {.config = survey->config,
-                                       .admin = survey->admin[side],
-                                       .topics = &survey->metadata,
-                                       .passes_older = passes_older};
+    const struct time_search search = {
+        .config = survey->config, .admin = survey->admin[side], .topics = &survey->metadata};
     size_t count = 0;
     bool ok;
 
@@ -57,7 +55,7 @@ static bool ask_log(struct survey *survey, enum side side, enum offset_kind kind
 
 bool survey_ask_log(struct survey *survey, enum side side, enum offset_kind kind, struct err *err)
 {
-    return ask_log(survey, side, kind, survey->config->start_ms, true, err);
+    return ask_log(survey, side, kind, survey->config->start_ms, err);
 }
 
 bool survey_ask_span(struct survey *survey, enum side side, enum offset_kind end, struct err *err)
@@ -66,9 +64,9 @@ bool survey_ask_span(struct survey *survey, enum side side, enum offset_kind end
            survey_ask_log(survey, side, end, err);
 }
 
-bool survey_ask_to_time(struct survey *survey, bool passes_older, struct err *err)
+bool survey_ask_to_time(struct survey *survey, struct err *err)
 {
-    return ask_log(survey, SIDE_INPUTS, OFFSET_AT_TIME, survey->line.to_time_ms, passes_older, err);
+    return ask_log(survey, SIDE_INPUTS, OFFSET_AT_TIME, survey->line.to_time_ms, err);
 }
 
 bool survey_ask_stable(struct survey *survey, struct err *err)
