@@ -96,7 +96,7 @@ def test_old_records_are_read_back_and_not_sent_again(new_copy, proxied, failure
     job.service.start()
     assert_once(job)
     assert rule.hits
-    job.service.await_log(rf"a request for {job.name}-out \[0\] may be written \((Local|Broker): .*producer.id.expiration")
+    job.service.await_log(rf"a request for {job.name}-out \[0\] may be written already \((Local|Broker): .*producer.id.expiration")
     assert "test_fatal_error" not in job.service.log()
 
 

@@ -282,7 +282,7 @@ def test_another_secret_is_another_definition(machines):
     old, new = (machines.new(**{"output.table.hash.secret": secret}) for secret in ("one", "two"))
     machines.deliver(old)
     machines.deliver(new)
-    refused(old, 78, "another output.table.hash.secret.")
+    refused(old, 78, "a different output.table.hash.secret.")
 
 
 def test_a_rollback_needs_the_printed_revision_also_after_a_command_of_the_tool(machines):
@@ -294,7 +294,7 @@ def test_a_rollback_needs_the_printed_revision_also_after_a_command_of_the_tool(
     assert checked.code == 77 and f"job.revision = {printed_revision(old)}" in checked.text, checked
     old.settings["job.revision"] = printed_revision(old)
     machines.deliver(old)
-    refused(new, 78, "another job.revision, pipeline.sql.")
+    refused(new, 78, "a different job.revision, pipeline.sql.")
 
 
 def test_of_waiting_standbys_only_one_that_came_after_the_current_definition_takes_over(machines):
@@ -396,7 +396,7 @@ def test_a_schema_file_counts_by_its_content(machines):
         return machines.new(**{"key.format": f"avro:{machines.folder / name}"})
     for machine in reading("a.avsc", "int"), reading("b.avsc", "long"):
         machines.deliver(machine)
-    refused(reading("c.avsc", "int"), 78, "another key.format.")
+    refused(reading("c.avsc", "int"), 78, "a different key.format.")
 
 
 def test_a_ledger_without_a_stored_definition_has_that_of_its_last_start(machines):
@@ -574,7 +574,7 @@ def test_a_backup_is_neither_made_of_an_old_file_nor_replaced_in_silence(machine
     machines.deliver(machines.new())
     assert "may not be its newest" in recover("backup", old.ledger, old.folder / "1.db").complaint
     done = recover("reconcile", old.file, "--yes")
-    assert done.code == 77 and "name a topic that isn't there yet" in done.complaint and not moved_away(old)
+    assert done.code == 77 and "to a topic that isn't there yet" in done.complaint and not moved_away(old)
     machines.deleted()
     assert "may not be the job's newest" in recover("backup", old.file, old.folder / "2.db").complaint
 
