@@ -29,7 +29,7 @@ os.environ.setdefault("ONCESINK_PRESET", "release")
 
 from cluster import Cluster                                         # noqa: E402
 from job import Job                                                 # noqa: E402
-from peer import Peer, PeerError                                    # noqa: E402
+from peer import Peer                                               # noqa: E402
 from proxy import Proxy                                             # noqa: E402
 from slow import slow_at_times, slow_broker, slow_connection        # noqa: E402
 
@@ -74,11 +74,7 @@ class Bench:
 
     def leader(self, job):
         topic = f"{job.name}-in"
-        while True:
-            try:
-                return self.topics("leaders", topics=[topic])[topic]["0"]["leader"] - 1
-            except PeerError:
-                time.sleep(0.1)
+        return self.topics("leaders", topics=[topic])[topic]["0"]["leader"] - 1
 
     def slow(self, what, speculation):
         """The batches' times."""

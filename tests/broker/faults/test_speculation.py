@@ -11,7 +11,6 @@ import pytest
 
 from cluster import Cluster
 from job import MODES
-from peer import PeerError
 from proxy import Proxy
 from slow import slow_at_times, slow_broker, slow_connection
 
@@ -31,12 +30,7 @@ class Slowed:
     def leader(self, job, partition=0):
         """The number of the broker (from 0) that leads an input partition."""
         topic = f"{job.name}-in"
-        for _ in range(100):
-            try:
-                return self.topics("leaders", topics=[topic])[topic][str(partition)]["leader"] - 1
-            except PeerError:       # the broker that was asked hasn't heard of the topic yet
-                time.sleep(0.1)
-        raise AssertionError(f"no leader of {topic}")
+        return self.topics("leaders", topics=[topic])[topic][str(partition)]["leader"] - 1
 
 
 @pytest.fixture(scope="module")

@@ -69,9 +69,8 @@ final class Leaders {
     private static Map<TopicPartition, TopicPartitionInfo> describe(Peer.Call call)
         throws Exception {
         Map<TopicPartition, TopicPartitionInfo> result = new HashMap<>();
-        for (TopicDescription topic : Clients.admin(call.bootstrap())
-            .describeTopics(Topics.texts(call.request().get("topics"))).allTopicNames()
-            .get(WAIT_S_MAX, TimeUnit.SECONDS).values()) {
+        for (TopicDescription topic : Topics.known(Clients.admin(call.bootstrap()),
+            Topics.texts(call.request().get("topics"))).values()) {
             topic.partitions().forEach(info ->
                 result.put(new TopicPartition(topic.name(), info.partition()), info));
         }

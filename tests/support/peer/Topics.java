@@ -141,8 +141,7 @@ final class Topics {
     static ObjectNode describe(Peer.Call call) throws Exception {
         ObjectNode result = Peer.JSON.createObjectNode();
         Admin admin = Clients.admin(call.bootstrap());
-        for (TopicDescription topic : admin.describeTopics(texts(call.request().get("topics")))
-            .allTopicNames().get(WAIT_MS_MAX, TimeUnit.MILLISECONDS).values()) {
+        for (TopicDescription topic : known(admin, texts(call.request().get("topics"))).values()) {
             result.putObject(topic.name()).put("partitions", topic.partitions().size())
                 .put("topic_id", topic.topicId().toString());
         }
@@ -204,21 +203,31 @@ final class Topics {
         return result;
     }
 
+    /** Any broker may be asked, and one may hear of a new topic later than another. */
+    static Map<String, TopicDescription> known(Admin admin, List<String> topics) throws Exception {
+        long deadline = System.nanoTime() + WAIT_MS_MAX * 1_000_000;
+        for (;;) {
+            try {
+                return admin.describeTopics(topics).allTopicNames()
+                    .get(WAIT_MS_MAX, TimeUnit.MILLISECONDS);
+            } catch (ExecutionException trouble) {
+                if (!(trouble.getCause() instanceof UnknownTopicOrPartitionException)
+                    || System.nanoTime() > deadline) {
+                    throw trouble;
+                }
+            }
+            Thread.sleep(50);
+        }
+    }
+
     static Map<String, TopicDescription> awaitLeaders(Admin admin, List<String> topics)
         throws Exception {
         long deadline = System.nanoTime() + WAIT_MS_MAX * 1_000_000;
         while (System.nanoTime() < deadline) {
-            try {
-                Map<String, TopicDescription> found = admin.describeTopics(topics)
-                    .allTopicNames().get(WAIT_MS_MAX, TimeUnit.MILLISECONDS);
-                if (found.values().stream().allMatch(topic -> topic.partitions().stream()
-                    .allMatch(partition -> partition.leader() != null))) {
-                    return found;
-                }
-            } catch (ExecutionException trouble) {
-                if (!(trouble.getCause() instanceof UnknownTopicOrPartitionException)) {
-                    throw trouble;
-                }
+            Map<String, TopicDescription> found = known(admin, topics);
+            if (found.values().stream().allMatch(topic -> topic.partitions().stream()
+                .allMatch(partition -> partition.leader() != null))) {
+                return found;
             }
             Thread.sleep(50);
         }
