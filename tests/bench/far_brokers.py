@@ -181,6 +181,10 @@ def judge(asked: argparse.Namespace, runs: dict[Case, list[Figures]]) -> Iterato
                 yield f"MiB of {case}: {peak:.0f}, at most {NEARBY_MIB_MAX}", peak <= NEARBY_MIB_MAX
 
 
+def line(case: Case, rounds: list[Figures]) -> str:
+    return f"{case!s:36}" + "".join(f" {statistics.median(each[key] for each in rounds):8.1f} {key}" for key in rounds[0])
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__.split("\n\n")[0])
     parser.add_argument("what", choices=["rate", "latency"])
@@ -204,8 +208,9 @@ def main() -> int:
             run(Case(job, max(asked.partitions), 0))
         for case in cases * asked.rounds:
             runs[case].append(run(case))
+            print(line(case, runs[case][-1:]), file=sys.stderr)
     for case, rounds in runs.items():
-        print(f"{case!s:36}", *(f"{statistics.median(each[key] for each in rounds):8.1f} {key}" for key in rounds[0]))
+        print(line(case, rounds))
     verdicts = list(judge(asked, runs))
     for text, is_met in verdicts:
         print(f"{text}: {'met' if is_met else 'MISSED'}")
