@@ -174,8 +174,7 @@ def judge(asked: argparse.Namespace, runs: dict[Case, list[Figures]]) -> Iterato
                 yield from ratio("k/s", case, franz, FRANZ_RATIOS[case.delay_ms])
                 most = statistics.median(run["MiB"] for run in runs[franz]) / 3
                 yield f"MiB of {case}: {peak:.0f}, at most {most:.0f}", peak <= most
-            # An output partition takes 1 MB in a round trip, so three of them hold SQL's rate.
-            if case.delay_ms == 20 and (case.job == "postgres" or case.job == "sql" and case.partitions >= 12):
+            if case.delay_ms == 20 and case.job in ("postgres", "sql"):
                 yield from ratio("k/s", case, nearby, 0.7)
             if case.job != "franz" and case == nearby and case.partitions <= 3:
                 yield f"MiB of {case}: {peak:.0f}, at most {NEARBY_MIB_MAX}", peak <= NEARBY_MIB_MAX
