@@ -21,9 +21,13 @@
 #include "kafka/client_conf.h"
 
 #include <assert.h>
+#include <inttypes.h>
 
 enum {
     LARGEST_RECORD_BYTES = 1 << 20, /* that Kafka allows by default */
+    /* A record needs up to so many times its size: in a mirror, and in a job that stages it. */
+    MIRROR_COPIES = 3,
+    STAGE_COPIES = 15,
     /* Each batch lowers the peak by this part of what it is above queue_bytes_bound. */
     PEAK_DECAY = 16,
     /* The peak is lowered after so many times the memory of all queues was used: read, or handed on
@@ -199,6 +203,29 @@ static bool source_add_to_factor(struct source *source, const struct source_part
     return room(source) != room_before;
 }
 
+/* The kernel would end the process without a word. The need is only known to be at most so large,
+ * so the job tries. */
+static void name_large_record(struct source *source, const struct source_partition *partition)
+{
+    const int64_t bytes = partition->largest_bytes;
+    const int64_t usual = source->config->memory_max_bytes;
+    int64_t need, limit;
+
+    if (bytes <= LARGEST_RECORD_BYTES || bytes <= source->largest_bytes) {
+        return;
+    }
+    source->largest_bytes = bytes;
+    need = usual + bytes * (config_stages_batches(source->config) ? STAGE_COPIES : MIRROR_COPIES);
+    limit = mem_limit();
+    if (need > limit) {
+        log_warning("record %s[%d]:%" PRId64 " has %" PRId64 " MiB, and the process may take only "
+                    "%" PRId64 " MiB. If the kernel kills the process, nothing is lost: raise the "
+                    "memory limit of its container or service to %" PRId64 " MiB",
+                    partition->topic, (int)partition->partition, partition->largest_offset,
+                    bytes >> 20, limit >> 20, (need + usual) >> 20);
+    }
+}
+
 bool source_budget_taken(struct source *source, struct source_partition *partition, struct err *err)
 {
     bool is_resized;
@@ -206,6 +233,7 @@ bool source_budget_taken(struct source *source, struct source_partition *partiti
     if (partition->taken_count == 0) {
         return true;
     }
+    name_large_record(source, partition);
     is_resized = source->factor != NULL && source_add_to_factor(source, partition);
     source->record_bytes +=
         (partition->taken_bytes / (int64_t)partition->taken_count - source->record_bytes) / 4;

@@ -402,8 +402,13 @@ static bool take_fetched(struct source_partition *partition, int64_t until,
         }
         partition->taken_count += (size_t)count;
         for (ssize_t i = 0; i < count; i++) {
-            partition->taken_bytes +=
-                MESSAGE_COST + (int64_t)(messages[i]->len + messages[i]->key_len);
+            const int64_t bytes = (int64_t)(messages[i]->len + messages[i]->key_len);
+
+            partition->taken_bytes += MESSAGE_COST + bytes;
+            if (bytes > partition->largest_bytes) {
+                partition->largest_bytes = bytes;
+                partition->largest_offset = messages[i]->offset;
+            }
         }
         if (!sort_out(partition, until, messages, (size_t)count, below_out, err)) {
             return false;

@@ -7,6 +7,7 @@ can take back. With ONCESINK_SOAK=1 the backlog is 5 GB.
 
 import os
 import random
+import re
 import tempfile
 import threading
 import time
@@ -184,6 +185,19 @@ def test_one_record_batch_of_400_mb_fills_a_table_within_a_pod(new_case, topics,
     send(topics.bootstrap, *job.inputs, "zstd-java", numbered(100_000, 4000))
     relay_within(job, 128 * MIB - BESIDE)
     assert database.rows("SELECT count(*), max(id), min(length(text)) FROM t") == [(100_000, 99_999, 4000)]
+
+
+def test_a_record_that_may_exceed_the_control_group_is_named_with_a_limit_that_holds_it(new_case, topics, database):
+    database.run("CREATE TABLE t (id int PRIMARY KEY, text text)")
+    job = new_case({"in": 1}, **{"output.database": database.address, "output.table": "t", "output.table.key": "value",
+                                 "output.create.topics": "true"})
+    send(topics.bootstrap, *job.inputs, "zstd-java", numbered(1, 10) + numbered(1, 40 * MIB, first=1) + numbered(1, 10, first=2))
+    with MemoryLimit(128 * MIB) as limit:
+        job.service.start("--until-end", ready=False, under=limit.under)
+        job.service.wait(RUN_S_MAX)
+    mib, = re.findall(r"-in\[0\]:1 has 40 MiB, and the process may take only 128 MiB.* to (\d+) MiB", job.service.log_tail())
+    relay_within(job, int(mib) * MIB, beside=0)
+    assert database.rows("SELECT id, length(text) FROM t ORDER BY 1") == [(0, 10), (1, 40 * MIB), (2, 10)]
 
 
 @pytest.mark.parametrize("mode", ["idempotent", "transactional"])
