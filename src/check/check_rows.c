@@ -308,9 +308,9 @@ static bool rows_check_all(struct rows_check *it, struct err *err)
     }
     if (it->equal == 0) {
         return err_set(err, ERR_DECISION, 0,
-                       "no row was checked. That needs records before input.start, whose rows the "
-                       "role may read and no later record changes. If the keys keep changing, stop "
-                       "the old sink first");
+                       "no row was checked. The check needs records from before input.start. The "
+                       "role must be allowed to read their rows, and no later record may have "
+                       "changed those rows. If all rows keep changing, stop the old sink first");
     }
     if (unchecked > 0) {
         fprintf(check->out,

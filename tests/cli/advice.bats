@@ -25,7 +25,7 @@ paste_elsewhere() { run bash -c "cd .. && $advice"; }
 @test "a command has the job's --set and its folder" {
     advise --set job.name=orders --set 'input.topics=a, b'
     paste_elsewhere
-    [[ $output == *"orders.db is there, and nothing is written over"* ]]
+    [[ $output == *"orders.db already exists, and this command won't overwrite it"* ]]
 }
 
 @test "a command has the job's name from the environment" {

@@ -232,7 +232,7 @@ run_it() {
     done
     run_it rebuild good.conf
     [ "$status" -eq 64 ]
-    [[ $complaints == *"nothing is written over"* ]]
+    [[ $complaints == *"won't overwrite it"* ]]
     touch job.db.lock
     coproc flock_it { exec python3 -c "
 import fcntl, os, struct, sys
@@ -266,7 +266,7 @@ sys.stdin.read()"; }
     [[ $status -eq 64 && $complaints == *"'job.conf' is one argument too many"* ]]
     run_it rebuild job.conf
     [ "$status" -eq 64 ]
-    [[ $complaints == *"job.db is there, and nothing is written over"* ]]
+    [[ $complaints == *"job.db already exists, and this command won't overwrite it"* ]]
 }
 
 @test "resolve tells machines of the batch and its outputs, also when nothing is in doubt" {

@@ -339,9 +339,9 @@ static bool definition_check_inputs(const struct config *config, struct ledger *
     if (!has_common && is_old_revision) {
         err_set(err, ERR_SETTINGS, 0,
                 "the job '%s' in ledger.topic '%s' reads '%s', and has no input in common with "
-                "input.topics. If this is another job, give it its own job.name, ledger.topic and "
-                "ledger.path. If that job shall change all its inputs, set: job.revision = "
-                "after-%.8s",
+                "input.topics. If these settings are for a different job, give that job its own "
+                "job.name, ledger.topic and ledger.path. To replace all inputs of the existing "
+                "job, set: job.revision = after-%.8s",
                 config->job_name, config->ledger_topic, inputs.items[0].topic,
                 definition_name(definition_hash(current)).text);
     }

@@ -243,8 +243,8 @@ bool reconfigure_can_do_without_last_id(struct recovery *recovery, const struct 
         recovery->runtime->transactional_id == NULL) {
         return false;
     }
-    log_notice("the last start had transactional.id '%s', which this user may not use: what it has "
-               "left open ends by itself",
+    log_notice("the last start had transactional.id '%s', which this user may not use. If that run "
+               "left a transaction open, the brokers abort it when it times out",
                recovery->runtime->transactional_id);
     forget_last_id(recovery);
     return true;

@@ -94,8 +94,8 @@ void alter_give_up(struct alter *alter, const struct table_def *def, const struc
 {
     if (why != NULL) {
         alter->was_refused = true;
-        log_notice("output.alter.columns: %s stays as it is, and may refuse rows: %s. Remove that "
-                   "cause, then run: %s",
+        log_notice("output.alter.columns: cannot alter %s: %s. The unchanged table may refuse "
+                   "rows. Remove that cause, then run: %s",
                    def->name, why, item->statement);
         alter_warn_of_null_keys(def, item);
     }

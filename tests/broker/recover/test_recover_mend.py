@@ -107,7 +107,7 @@ def test_a_lost_ledger_is_made_anew(new_job, topics, group, end):
     refuse_to_run(job, "oncesink-recover rebuild")
     do("rebuild", job.service.ledger, job.service.file)     # in place of the new one that the service has made
     complaint = refused("rebuild", job.service.file, code=64)
-    assert "nothing is written over" in complaint
+    assert "won't overwrite it" in complaint
     subprocess.run(complaint.split("move it away first: ")[1], shell=True, check=True)
     do("rebuild", job.service.ledger, job.service.file)
     finish(job, 3600)

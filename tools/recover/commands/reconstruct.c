@@ -53,8 +53,8 @@ bool reconstruct_check_lost(const struct survey *survey, struct err *err)
         char *away = ledger_file_advise_away(path);
 
         err_set(err, ERR_USAGE, 0,
-                "%s is there, and nothing is written over. If it is an older ledger of this job, "
-                "use reconcile, else move it away first: %s",
+                "%s already exists, and this command won't overwrite it. If it is an older ledger "
+                "of this job, use the command reconcile instead. Otherwise move it away first: %s",
                 path, away);
         free(away);
         return false;
