@@ -106,7 +106,8 @@ static void check_ownership(struct check *check, const struct mark_found *found)
         ownership_refuse(&runtime, found->verdict, &found->text, &err);
         check_fault(check, "%s", err.text);
     } else if (needs_look && !earlier_run_check(&run, &err) &&
-               (run.is_other_ledger || run.unknown > 0 || run.is_unreadable)) {
+               (run.is_other_ledger || run.unknown > 0 || run.is_unreadable ||
+                (run.is_stale && !found->has_mark))) { /* with marks, the job may run just now */
         check_fault(check, "%s", err.text);
     }
 }

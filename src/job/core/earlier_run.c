@@ -254,7 +254,8 @@ static bool look_take(void *arg, size_t span, const rd_kafka_message_t *message,
     found = verdict_on_record(&self, &provenance, is_known);
     look->run->is_other_ledger =
         found == FOUND_OTHER_LEDGER && look_counts_other_ledger(look, span);
-    return (!look->run->is_other_ledger && found != FOUND_AHEAD && found != FOUND_COPY) ||
+    look->run->is_stale = found == FOUND_AHEAD || found == FOUND_COPY;
+    return (!look->run->is_other_ledger && !look->run->is_stale) ||
            ownership_refuse_record(runtime, found, &provenance, &look->spans[span], message->offset,
                                    err);
 }

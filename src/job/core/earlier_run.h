@@ -21,6 +21,7 @@ struct earlier_run {
     /* Results. */
     bool is_other_ledger; /* the error is about another ledger, */
     bool is_unproved;     /* … which this new ledger only can't rule out */
+    bool is_stale;        /* it is about a record of a newer ledger, or of a copy */
     bool is_unreadable;   /* it is about an output that the job may not read */
     int64_t unknown;      /* without headers: it is about so many offsets, at most */
 };

@@ -391,6 +391,7 @@ def test_an_output_that_may_not_be_read_hides_no_stale_ledger(at, new_job, tmp_p
     assert service.run("--check=brokers") == 77, service.log_tail()
     at("acls", user=job.name, acls=rights(job))
     assert service.run("--until-end") == 77 and "stale" in service.log(), service.log_tail()
+    assert service.run("--check=brokers") == 77, service.log_tail()
     assert at("ends", topics=[output]) == ends
 
 
