@@ -170,9 +170,12 @@ static bool inputs_begin(struct topics *topics, struct new_inputs *added, enum o
     inputs_warn_of_group(topics, added);
     if (from == OFFSET_AT_TIME &&
         topics->runtime->config->start_ms > clock_wall_ms(&topics->runtime->clock)) {
-        log_warning("input.start is in the future. The job doesn't wait for that time: a new input "
-                    "begins at its present end, as with latest. If the date or the zone is wrong, "
-                    "correct it, and run restart-from-beginning");
+        log_warning(
+            "input.start is in the future. The job doesn't wait for that time: a new input "
+            "begins at its present end, as with latest%s",
+            topics->inputs.count > 0
+                ? ""
+                : ". If the date or the zone is wrong, correct it, and run restart-from-beginning");
     }
     if (topics->inputs.count > 0) {
         const char *where = from == OFFSET_LOG_START ? "they are read from their beginning"

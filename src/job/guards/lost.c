@@ -18,7 +18,7 @@ void lost_warn_of_compaction(const char *output)
 {
     log_warning("output '%s' is compacted, and has records of several input partitions: compaction "
                 "may remove records that the job must read back after a crash, and the job would "
-                "then stop. Turn the output's compaction off",
+                "then stop. Set the output's retention.ms to -1, and then turn its compaction off",
                 output);
 }
 
