@@ -4,7 +4,6 @@
 
 #include "base/log.h"
 #include "base/mem.h"
-#include "kafka/client.h"
 #include "kafka/client_reaper.h"
 #include "kafka/record_headers.h"
 
@@ -23,11 +22,11 @@ struct first_records {
     bool is_reset[FIRST_RECORDS_MAX]; /* the item is read from its log's start */
 };
 
-bool first_records_new(const struct config *config, struct first_records **records_out,
-                       struct err *err)
+bool first_records_new(const struct config *config, enum client_purpose purpose,
+                       struct first_records **records_out, struct err *err)
 {
     /* The more partitions share the memory, the smaller are the fetches and the queue. */
-    const struct client_options options = {.purpose = CLIENT_INPUT_LOG, .partitions = UINT32_MAX};
+    const struct client_options options = {.purpose = purpose, .partitions = UINT32_MAX};
     rd_kafka_t *client = NULL;
 
     if (!client_new(config, &options, &client, err)) {
@@ -177,15 +176,64 @@ static bool first_records_pass_some(struct first_records *records, struct listed
                            items[i].topic, (int)items[i].partition);
         }
         items[i].offset = found[i].found_offset;
+        items[i].is_end = found[i].answer == FIRST_RECORD_NONE;
     }
     return ok;
+}
+
+/* Moves each item's offset on to a record of its time, or to the end for that consumer. */
+static bool first_records_pass(const struct config *config, enum client_purpose purpose,
+                               struct listed_offset *items, size_t count,
+                               const struct patience *patience, struct err *err)
+{
+    struct first_records *records = NULL;
+    bool ok = count == 0 || first_records_new(config, purpose, &records, err);
+
+    for (size_t at = 0; ok && at < count; at += FIRST_RECORDS_MAX) {
+        size_t some = count - at < FIRST_RECORDS_MAX ? count - at : FIRST_RECORDS_MAX;
+
+        ok = first_records_pass_some(records, items + at, some, patience, err) ||
+             err_wrap(err, "cannot find the first records of that time");
+    }
+    first_records_free(records);
+    return ok;
+}
+
+/* The same for committed records. No record before an item's offset is of its time. */
+static bool first_records_pass_committed(const struct time_search *search,
+                                         struct listed_offset *items, size_t count,
+                                         const struct patience *patience, struct err *err)
+{
+    struct listed_offset *ends = mem_array(count, sizeof(*ends));
+    struct listed_offset *stable = mem_array(count, sizeof(*stable));
+    bool is_any_held = false;
+    bool ok;
+
+    for (size_t i = 0; i < count; i++) {
+        ends[i] = stable[i] = items[i];
+    }
+    ok = list_offsets_get(search->admin, OFFSET_LOG_END, ends, count, patience, err) &&
+         list_offsets_get(search->admin, OFFSET_LAST_STABLE, stable, count, patience, err);
+    for (size_t i = 0; ok && i < count; i++) {
+        /* Beyond the last stable offset, a consumer would wait for the transaction. */
+        items[i].offset = items[i].offset < stable[i].offset ? items[i].offset : stable[i].offset;
+    }
+    ok = ok && first_records_pass(search->config, CLIENT_INPUT, items, count, patience, err);
+    for (size_t i = 0; ok && i < count; i++) {
+        items[i].is_held = items[i].is_end && items[i].offset < ends[i].offset;
+        is_any_held |= items[i].is_held;
+    }
+    free(ends);
+    free(stable);
+    return ok &&
+           (!is_any_held || search->ends_at_open ||
+            first_records_pass(search->config, CLIENT_INPUT_LOG, items, count, patience, err));
 }
 
 bool first_records_find_time(const struct time_search *search, struct listed_offset *items,
                              size_t count, const struct patience *patience, struct err *err)
 {
     int64_t *from = mem_array(count, sizeof(*from));
-    struct first_records *records = NULL;
     bool is_told = false;
     bool ok;
 
@@ -206,14 +254,9 @@ bool first_records_find_time(const struct time_search *search, struct listed_off
         }
         items[i].offset = is_doubtful ? from[i] : items[i].offset;
     }
-    ok = ok && (count == 0 || first_records_new(search->config, &records, err));
-    for (size_t at = 0; ok && at < count; at += FIRST_RECORDS_MAX) {
-        size_t some = count - at < FIRST_RECORDS_MAX ? count - at : FIRST_RECORDS_MAX;
-
-        ok = first_records_pass_some(records, items + at, some, patience, err) ||
-             err_wrap(err, "cannot find the first records of that time");
-    }
-    first_records_free(records);
     free(from);
-    return ok;
+    if (search->config->isolation == ISOLATION_READ_COMMITTED) {
+        return ok && first_records_pass_committed(search, items, count, patience, err);
+    }
+    return ok && first_records_pass(search->config, CLIENT_INPUT_LOG, items, count, patience, err);
 }

@@ -5,13 +5,13 @@
  *     → first_records_free
  *
  * ListOffsets finds an offset by a time, but not a time by an offset. So a consumer fetches the
- * record. It passes over transaction markers and compacted gaps, and also finds records that aren't
- * committed. Main thread. */
+ * record. It passes over transaction markers and compacted gaps. Main thread. */
 #ifndef FIRST_RECORDS_H
 #define FIRST_RECORDS_H
 
 #include "base/err.h"
 #include "config/config.h"
+#include "kafka/client.h"
 #include "kafka/list_offsets.h"
 #include "kafka/topic_sides.h"
 #include "protocol/provenance.h"
@@ -41,9 +41,10 @@ struct first_record {
 
 struct first_records;
 
-/* Makes the consumer; doesn't wait for a broker. Errors are those of client_new. */
-MUST_CHECK bool first_records_new(const struct config *config, struct first_records **records_out,
-                                  struct err *err);
+/* Makes the consumer; doesn't wait for a broker. `purpose`: CLIENT_INPUT_LOG also finds records that
+ * aren't committed, and CLIENT_INPUT those that the job reads. Errors are those of client_new. */
+MUST_CHECK bool first_records_new(const struct config *config, enum client_purpose purpose,
+                                  struct first_records **records_out, struct err *err);
 
 /* Also while a question is under way. Doesn't wait (client_reaper.h). Accepts NULL. */
 void first_records_free(struct first_records *records);
@@ -61,12 +62,16 @@ struct time_search {
     const struct config *config;
     rd_kafka_t *admin;                /* of the inputs' cluster */
     const struct topic_sides *topics; /* tell which inputs are compacted */
+    /* The search ends at an open transaction, and sets the item's is_held. Else it takes that
+     * transaction for committed. */
+    bool ends_at_open;
 };
 
 /* Sets each item's offset to its first record of time_ms or later, or to the log's end.
  *
- * The broker's search also finds transaction markers, which have the time of their commit. Records
- * that a mirror has written are older, so this reads on to the record.
+ * The broker's search also finds aborted records, and transaction markers with the time of their
+ * commit. A mirror's records after these may be older, so this reads on to a record that the job
+ * would read.
  *
  * A broker finds no record if compaction has emptied the last batch of the segment that it
  * searches. Timestamps needn't rise, so such a partition is read, from the offset that the item has

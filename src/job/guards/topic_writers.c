@@ -71,7 +71,8 @@ static bool writers_read(struct writer_search *search, struct err *err)
 {
     struct first_record items[FIRST_RECORDS_MAX];
     struct first_records *records = NULL;
-    bool ok = search->count == 0 || first_records_new(search->config, &records, err);
+    bool ok =
+        search->count == 0 || first_records_new(search->config, CLIENT_INPUT_LOG, &records, err);
 
     for (size_t from = 0; ok && from < search->count; from += FIRST_RECORDS_MAX) {
         int64_t end_ms = clock_monotonic_ms() + TOPIC_ANSWER_MS;

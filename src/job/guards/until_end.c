@@ -54,13 +54,13 @@ static void until_end_lower_goals(struct planner *planner, const struct listed_o
         const int64_t next = topics_inputs_find(topics, goal->topic, goal->partition)->next_offset;
         const int64_t wanted = at_time[i].offset;
 
-        if (!is_held && goal->offset < wanted && next < wanted) {
+        if (!is_held && at_time[i].is_held) {
             is_held = true;
-            log_warning(
-                "--end-time is at offset %" PRId64 " of '%s'[%" PRId32 "], but a transaction "
-                "is open at %" PRId64 ", so this run ends there. For the rest, run it again "
-                "when the transaction has ended",
-                wanted, goal->topic, goal->partition, goal->offset);
+            log_warning("--end-time isn't reached in '%s'[%" PRId32
+                        "]: a transaction is open at %" PRId64
+                        ", so this run ends there. For the rest, run it again "
+                        "when the transaction has ended",
+                        goal->topic, goal->partition, wanted);
         }
         /* A member's ledger doesn't know where the job is. */
         if (!is_beyond && next > wanted && !topics->keeper->shares_inputs) {
@@ -74,14 +74,15 @@ static void until_end_lower_goals(struct planner *planner, const struct listed_o
     }
 }
 
-/* Asks for the time first. Then only an open transaction can keep an end offset below it. */
+/* Asks for the time first, so that no end offset lies below it. */
 static bool until_end_ask(struct planner *planner, int64_t end_time_ms, struct err *err)
 {
     struct runtime *runtime = planner->runtime;
     const struct patience patience = loop_patience(&runtime->loop, RECORDS_WAIT_MS);
     const struct time_search search = {.config = runtime->config,
                                        .admin = runtime->admin[SIDE_INPUTS],
-                                       .topics = &planner->topics->metadata};
+                                       .topics = &planner->topics->metadata,
+                                       .ends_at_open = true};
     const size_t count = end_time_ms < 0 ? 0 : planner->goal_count;
     struct listed_offset *at_time = mem_array(count, sizeof(*at_time));
     bool ok;

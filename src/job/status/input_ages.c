@@ -153,7 +153,8 @@ static void ages_ask(struct input_ages *ages, const struct config *config, int64
         return;
     }
     ages->asked_ms = clock_monotonic_ms();
-    if (ages->consumer == NULL && !first_records_new(config, &ages->consumer, &err)) {
+    if (ages->consumer == NULL &&
+        !first_records_new(config, CLIENT_INPUT_LOG, &ages->consumer, &err)) {
         log_debug("the lag in seconds goes without timestamps: %s", err.text);
         ages_take_answers(ages, now_ms);
         return;

@@ -130,6 +130,37 @@ def test_a_commit_marker_begins_no_job_at_older_records(hourly):
     assert "reached the end: 2 records" in run(job, at(6))
 
 
+def killed_mirror_and_its_reader(hourly, new_case):
+    """The mirror's output has the hour 0, and the hours 1 to 7 in an open transaction."""
+    mirror = hourly("transactional", range(8))
+    run(mirror, end=at(1))
+    assert mirror.service.run("--until-end", failpoint="deliver-last-acked:kill") == -9
+    return mirror, new_case({"in": 1}, **{"input.topics": f"{mirror.name}-out", "output.create.topics": "true",
+                                          "output.topic": f"{mirror.name}-copy"})
+
+
+def test_an_aborted_record_ends_no_run(hourly, new_case):
+    mirror, reader = killed_mirror_and_its_reader(hourly, new_case)
+    log = run(reader, end=at(5))
+    assert "a transaction is open at 2" in log and "reached the end: 1 record" in log
+    run(mirror)
+    log = run(reader, end=at(5))
+    assert "a transaction is open" not in log and "reached the end: 4 records" in log
+
+
+def test_an_aborted_record_begins_no_job_at_older_records(hourly, new_case):
+    mirror, reader = killed_mirror_and_its_reader(hourly, new_case)
+    run(mirror)
+    run(reader, at(5))
+    assert [json.loads(value)["n"] for _, value in mirror.read("copy")] == [5, 6, 7]
+
+
+def test_a_start_by_time_may_lie_in_an_open_transaction(hourly, new_case):
+    mirror, reader = killed_mirror_and_its_reader(hourly, new_case)
+    run(reader, at(5))
+    assert reader.rows("SELECT next_offset FROM oncesink_input") == [(6,)]     # after the hour 0, its marker, and four more
+
+
 @pytest.mark.parametrize(("kind", "cost", "hours"), [("ledger", "empties the tables", [1, 2, 3]),
                                                      ("idempotent", "topics get duplicates", [1, 2, 3, 3])])
 def test_an_earlier_start_names_the_command_that_goes_back(hourly, kind, cost, hours):

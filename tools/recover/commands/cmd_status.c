@@ -132,7 +132,7 @@ static bool ask_ages(const struct config *config, struct ledger *ledger, char **
                                       .since_ms = -1};
     }
     if (count > 0 && (!config->group_share || ask_group(config, settled, count, &ignored)) &&
-        first_records_new(config, &consumer, &ignored)) {
+        first_records_new(config, CLIENT_INPUT_LOG, &consumer, &ignored)) {
         ask_records(consumer, settled, count, ages);
     }
     *ages_out = ledger_status_ages(ages, count);
