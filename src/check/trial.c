@@ -161,9 +161,9 @@ static void warn_of_fields(struct trial *trial, const struct record_line *line)
 {
     if (line->unknown[0] != '\0' && !trial->is_warned) {
         trial->is_warned = true;
-        log_warning("standard input, line %" PRId64 ": left out, as a record has no such field: "
-                    "%s. It has topic, partition, offset, ts (its time in ms), headers, key and "
-                    "payload",
+        log_warning("standard input, line %" PRId64
+                    ": left out, as a record has no such field: %s. A record has topic, partition, "
+                    "offset, ts (its time in ms), headers, key and payload",
                     trial->line_number, line->unknown);
     }
 }
@@ -431,9 +431,9 @@ static bool run_all(struct trial *trial, struct err *err)
             return false;
         }
     }
-    return trial->batch.range_count > 0 ||
-           err_set(err, ERR_FAILED, 0,
-                   "standard input has no records: kcat -C -J writes them as they are needed");
+    return trial->batch.range_count > 0 || err_set(err, ERR_FAILED, 0,
+                                                   "standard input has no records: the command "
+                                                   "kcat -C -J prints records in the right format");
 }
 
 bool trial_run(const struct config *config, FILE *in, FILE *out, struct err *err)

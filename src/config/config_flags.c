@@ -77,7 +77,7 @@ static bool imply_names(struct config *config, struct err *err)
     }
     if (strpbrk(name, "{^") != NULL) {
         return err_set(err, ERR_SETTINGS, 0,
-                       "--table %s can't name the job and its ledger: add --set job.name=NAME",
+                       "the job's name can't be derived from --table %s: add --set job.name=NAME",
                        config->output_table);
     }
     group = mem_print("oncesink-%s", name);

@@ -94,14 +94,13 @@ static bool check_without_sql(const struct config *config, struct err *err)
 
     if (config->output_value_format != OUTPUT_PLAIN || config->output_key_format != OUTPUT_PLAIN) {
         return err_set(err, ERR_SETTINGS, 0,
-                       "%s: %s = registry is for what SQL sends, and there is no pipeline.sql. "
-                       "Without SQL, records leave with the bytes that they came with, and so in "
-                       "the format of the input: leave this setting out",
+                       "%s: %s = registry applies only to records that SQL sends, and there is no "
+                       "pipeline.sql. Without SQL, the job copies each record's bytes unchanged: "
+                       "remove this setting",
                        config_row_origin(config, output), output);
     }
     if (config_row_is_set(config, input)) {
-        log_notice("%s: %s has no effect without SQL: records are copied with the bytes that they "
-                   "have",
+        log_notice("%s: %s has no effect without SQL: the job copies each record's bytes unchanged",
                    config_row_origin(config, input), input);
     }
     return true;

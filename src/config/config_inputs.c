@@ -201,10 +201,10 @@ bool config_inputs_check_output(const struct config *config, const char *topic, 
                                                                : config_inputs_has(config, topic);
 
     if (config->ledger_topic != NULL && strcmp(config->ledger_topic, topic) == 0) {
-        return err_set(
-            err, ERR_DECISION, 0,
-            "the SQL sends a record to '%s', which is ledger.topic. Let it name another topic",
-            topic);
+        return err_set(err, ERR_DECISION, 0,
+                       "the SQL sends a record to '%s', which is ledger.topic. Change the SQL to "
+                       "use another topic",
+                       topic);
     }
     return !config->group_share || !is_read ||
            err_set(err, ERR_DECISION, 0,

@@ -264,11 +264,11 @@ bool config_mapping_check(const struct config *config, struct err *err)
                        config_row_origin(config, "output.table.key.fields"));
     }
     if (table->hash != NULL && table->hash_secret == NULL) {
-        return err_set(
-            err, ERR_SETTINGS, 0,
-            "%s: output.table.hash needs a secret, or anybody could try values out. Put "
-            "a random text into a file, and set: output.table.hash.secret = ${file:PATH}",
-            config_row_origin(config, "output.table.hash"));
+        return err_set(err, ERR_SETTINGS, 0,
+                       "%s: output.table.hash needs a secret, or anybody could find the original "
+                       "values by hashing guesses. Put a random text into a file, and set: "
+                       "output.table.hash.secret = ${file:PATH}",
+                       config_row_origin(config, "output.table.hash"));
     }
     if (table->hash_secret != NULL &&
         (access(table->hash_secret, F_OK) == 0 || strncmp(table->hash_secret, "file:", 5) == 0 ||

@@ -94,8 +94,8 @@ static bool match_count_groups(const char *match, size_t *count_out, struct err 
     *count_out = regex.re_nsub;
     regfree(&regex);
     return odd == NULL || err_set(err, ERR_SETTINGS, 0,
-                                  "'%.2s' isn't supported there. In brackets, write a dot without "
-                                  "a backslash, and a hyphen last",
+                                  "'%.2s' isn't supported at this place in the regular expression. "
+                                  "In brackets, write a dot without a backslash, and a hyphen last",
                                   odd);
 }
 

@@ -70,8 +70,8 @@ static bool quotes_warn_of_list(const struct config_row *row, const struct confi
     if (!is_list || (strstr(given->value, " #") == NULL && strstr(given->value, "# ") == NULL)) {
         return false;
     }
-    log_warning("%s: %s has a '#', which belongs to the value, so the name before it doesn't "
-                "count. Give the comment a line of its own",
+    log_warning("%s: %s has a '#', which belongs to the value, so the name before the '#' matches "
+                "nothing. Give the comment a line of its own",
                 given->origin, row->name);
     return true;
 }

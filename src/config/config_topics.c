@@ -151,17 +151,19 @@ bool config_topics_check_patterns(const struct config *config, struct err *err)
         return config->input_excluded.count == 0 ||
                err_set(err, ERR_SETTINGS, 0,
                        "%s: input.topics.exclude is for regular expressions, and input.topics has "
-                       "none: leave the topics out there",
+                       "none: remove input.topics.exclude, and list only the wanted topics in "
+                       "input.topics",
                        config_row_origin(config, "input.topics.exclude"));
     }
     /* G12, topics by pattern. */
     if (config->group_share && config->start != CONFIG_START_EARLIEST) {
-        return err_set(err, ERR_SETTINGS, 0,
-                       "%s: with group.share = true and the regular expression '%s', "
-                       "auto.offset.reset must be earliest: a process with a new ledger can't tell "
-                       "a new topic from an old one, and would skip its records. To skip old "
-                       "records at the job's first start: oncesink-availability(7), Topic patterns",
-                       config_row_origin(config, "auto.offset.reset"), pattern);
+        return err_set(
+            err, ERR_SETTINGS, 0,
+            "%s: with group.share = true and the regular expression '%s', auto.offset.reset must "
+            "be earliest: a process with a new ledger can't tell a new topic from an old one, and "
+            "would skip its records. To skip old records at the job's first start, see "
+            "oncesink-availability(7), Topic patterns",
+            config_row_origin(config, "auto.offset.reset"), pattern);
     }
     for (size_t i = 0; !config->two_clusters && i < sizeof(TARGETS) / sizeof(TARGETS[0]); i++) {
         if (strcmp(i == 0 ? config->output_topic : config->error_topic, "{topic}") == 0) {
@@ -181,9 +183,10 @@ bool config_topics_check_sending(const struct config *config, struct err *err)
     for (size_t i = 0; config->ledger_topic != NULL && i < config->input_topics.count; i++) {
         if (config_inputs_leads_to(config->output_topic, config->input_topics.items[i],
                                    config->ledger_topic)) {
-            return err_set(err, ERR_SETTINGS, 0,
-                           "%s: ledger.topic is the job's output.topic too: give it another name",
-                           config_row_origin(config, "ledger.topic"));
+            return err_set(
+                err, ERR_SETTINGS, 0,
+                "%s: ledger.topic is the job's output.topic too: give ledger.topic another name",
+                config_row_origin(config, "ledger.topic"));
         }
     }
     return config->ledger_topic == NULL || config->delivery == DELIVERY_TRANSACTIONAL ||

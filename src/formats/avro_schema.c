@@ -104,7 +104,8 @@ static const struct avro_type *find_type(struct build *build, const char *name, 
     }
     if (type == NULL) {
         err_set(build->err, ERR_SETTINGS, 0,
-                "the schema has no type \"%s\", nor has a schema that it refers to", full);
+                "the schema has no type \"%s\", and neither do the schemas that it refers to",
+                full);
     }
     free(full);
     return type;

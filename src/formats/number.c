@@ -21,8 +21,8 @@ bool number_decode(enum field_kind kind, const void *datum, size_t size, struct 
     assert(NUMBERS[kind].size > 0);
     if (size != NUMBERS[kind].size) {
         return err_set(err, ERR_CONTENT, 0,
-                       "has %zu byte%s, but the format %s needs %zu; a number that is written as "
-                       "text has the format plain",
+                       "has %zu byte%s, but the format %s needs %zu; for a number that is written "
+                       "as text, use the format plain",
                        size, size == 1 ? "" : "s", NUMBERS[kind].name, NUMBERS[kind].size);
     }
     bits = bytes[0] < 0x80 ? 0 : UINT64_MAX; /* the sign fills what a shorter integer lacks */

@@ -102,8 +102,8 @@ const struct proto_message *proto_choose(const struct proto *proto, const char *
     message = choice_rival(&choice, proto->file);
     if (message != NULL) {
         (void)err_set(err, ERR_CONTENT, 0,
-                      "may be a %s, as records that were read are, but would be written as the "
-                      "schema's first message, a %s; name the one that is meant, for example with "
+                      "may be a %s, like the input records, but would be written as the schema's "
+                      "first message, a %s; name the message type, for example with "
                       "json_set(value, '$.\"@type\"', '%s')",
                       message->name, choice.first->name, message->name);
         return NULL;

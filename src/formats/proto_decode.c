@@ -73,7 +73,7 @@ static bool check_width(const struct decoder *decoder, const struct proto_messag
     }
     return !is_cut ||
            err_set(decoder->err, ERR_CONTENT, 0,
-                   "the field '%s' of %s has a wider integer than its type: give it the "
+                   "the field '%s' of %s has a wider integer than its type: give the field the "
                    "producer's type in the schema, such as %s",
                    field->name, message->name, field->type == PROTO_SINT32 ? "sint64" : "int64");
 }
@@ -141,8 +141,8 @@ static bool put_value(struct decoder *decoder, const struct proto_field *field,
         return json_put_exact_string(json, value->contents, bits) ||
                (decoder->options & DECODED_KEEPS_BYTES) ||
                err_set(decoder->err, ERR_CONTENT, 0,
-                       "the field '%s' isn't UTF-8: if it is no text, give it the type bytes in "
-                       "the schema",
+                       "the field '%s' isn't UTF-8: if the field isn't text, give it the type "
+                       "bytes in the schema",
                        field->name);
     case PROTO_BYTES:
         json_put_base64(json, value->contents, bits);

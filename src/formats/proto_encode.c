@@ -428,8 +428,8 @@ static bool put_any(struct encoder *encoder, const struct proto_field *field, yy
         ok = (yyjson_is_str(value) &&
               json_read_base64(datum, yyjson_get_str(value), yyjson_get_len(value), false)) ||
              err_set(encoder->err, ERR_CONTENT, 0,
-                     "the type %s of the field '%s' isn't in the schema: only its bytes are taken, "
-                     "as base64 in \"value\"",
+                     "the type %s of the field '%s' isn't in the schema: give the field's bytes as "
+                     "base64 in \"value\"",
                      yyjson_get_str(url), field->name);
     } else {
         inner.message = type;

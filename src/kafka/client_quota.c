@@ -99,9 +99,9 @@ void client_quota_tell_record(const rd_kafka_message_t *event)
         return;
     }
     held.logged_ms = held.told_ms;
-    log_warning("%s. A broker sends a record batch only whole, and this one is larger than what "
-                "the quota leaves to this job in its window, by default %d s. Nothing is lost, and "
-                "the job continues by itself then. To see the quotas: kafka-configs.sh "
+    log_warning("%s. A broker never splits a record batch, and this batch is larger than this job "
+                "may fetch in one quota window, by default %d s. Nothing is lost: once the quota "
+                "is raised, the job continues by itself. To see the quotas: kafka-configs.sh "
                 "--bootstrap-server%s --describe --entity-type clients (or users, or both)",
                 held.text, WINDOW_S_MIN, broker);
 }

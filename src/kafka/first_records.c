@@ -248,7 +248,8 @@ bool first_records_find_time(const struct time_search *search, struct listed_off
             items[i].is_end && info != NULL && info->compacted && from[i] < items[i].offset;
 
         if (is_doubtful && !is_told) {
-            log_notice("'%s' is compacted, so brokers may miss a time in it: reading its records",
+            log_notice("'%s' is compacted, so brokers may miss a time when they look up its "
+                       "offset: the job reads the topic's records to find the offset",
                        items[i].topic);
             is_told = true;
         }

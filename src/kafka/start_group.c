@@ -52,9 +52,9 @@ static bool start_group_check_stopped(rd_kafka_t *admin, const struct config *co
     }
     if (is_in_use) {
         err_set(err, ERR_DECISION, 0,
-                "input.start: group '%s' has members, so its offsets may still move. Stop them, "
-                "then start again. A connector must be stopped or deleted, not paused. To see "
-                "them: kafka-consumer-groups.sh %s --describe --members --all-groups",
+                "input.start: group '%s' has members, so its offsets may still move. Stop the "
+                "members, then start again. A connector must be stopped or deleted, not paused. To "
+                "see the members: kafka-consumer-groups.sh %s --describe --members --all-groups",
                 config->start_group, config_tools_reach(config, SIDE_INPUTS).text);
     } else {
         err_set(err, ERR_DECISION, 0,
@@ -120,7 +120,7 @@ bool start_group_read(rd_kafka_t *admin, const struct config *config, struct gro
     }
     if (ok && unread != NULL) {
         log_warning("input.start: group '%s' has no offset for %zu input partitions with records "
-                    "('%s'[%" PRId32 "]): they are read from their beginning",
+                    "(for example '%s'[%" PRId32 "]): they are read from their beginning",
                     config->start_group, unread_count, unread->topic, unread->partition);
     }
     free(starts);

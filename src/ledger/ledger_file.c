@@ -290,8 +290,8 @@ static bool restore_make_room(const struct ledger_restore *restore, struct err *
     folder = file_beside(restore->path, AWAY_PREFIX "XXXXXX");
     ok = file_move_into(restore->path, folder, err);
     if (ok) {
-        log_warning("ledger %s is stale or damaged, and is now in %s. Folders with such old "
-                    "ledgers there: %d; delete them when nobody needs them",
+        log_warning("ledger %s is stale or damaged, and is now in %s. Number of such folders with "
+                    "old ledgers: %d; delete them when nobody needs them",
                     restore->path, folder, file_count_away(restore->folder));
     }
     free(folder);

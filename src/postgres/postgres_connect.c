@@ -171,8 +171,8 @@ static bool postgres_check_address(const struct postgres *postgres, struct err *
 
     if (options == NULL) {
         return err_set(err, ERR_SETTINGS, 0,
-                       "%s: libpq can't read this address. Look at what follows the "
-                       "'?', and put the password into %s.password",
+                       "%s: libpq can't read this address. Check what follows the '?', and put the "
+                       "password into %s.password",
                        postgres_setting(postgres), postgres_setting(postgres));
     }
     pq.PQconninfoFree(options);

@@ -70,10 +70,10 @@ static bool table_update(struct postgres_table *table, const char *json, struct 
 static void table_warn_of_foreign(struct postgres_table *table, const char *partition)
 {
     if (partition[0] != '\0' && !table->has_foreign) {
-        log_warning(
-            "%s is a foreign table, which commits apart from oncesink_job: after a crash "
-            "it may get duplicate rows. Let output.database name the server that has the table",
-            partition);
+        log_warning("%s is a foreign table, which commits separately from the job's progress (the "
+                    "table oncesink_job): after a crash it may get duplicate rows. Set "
+                    "output.database to the server that has the table",
+                    partition);
     }
     table->has_foreign = partition[0] != '\0';
 }

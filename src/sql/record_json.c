@@ -142,7 +142,7 @@ static bool read_headers(struct record_json *json, const char *list, struct byte
     }
     buffer_deinit(&block);
     return ok || err_set(err, ERR_FAILED, 0,
-                         "a header without a value: names and values take turns in `headers`");
+                         "a header without a value: `headers` must alternate names and values");
 }
 
 /* −1 = there is none. */

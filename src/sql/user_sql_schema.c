@@ -302,8 +302,8 @@ static bool tell_new_table(struct user_sql *sql, const char *table, int64_t wall
     }
     if (ok && records > 0) {
         log_notice("%s: the table %s is new and empty; the job has already read %" PRId64
-                   " records, which won't come into it. If some belong there, fill it from the "
-                   "beginning: %s",
+                   " records, which won't be added to the table. If the table needs them, fill it "
+                   "from the beginning: %s",
                    sql->file, table, records, advice_command("restart-from-beginning").text);
         ok = ledger_event(sql->ledger, EVENT_OPERATOR, 0, wall_ms, err,
                           "%s: the table %s is new; %" PRId64
@@ -394,8 +394,9 @@ static bool check_more_columns(struct user_sql *sql, struct sql_piece statement,
         ok = refuse_column(sql, statement, table, ledger_text(needed, 0), err);
     }
     if (ok && !sql->only_creates) { /* output.table fills them all */
-        log_notice("%s: the table %s has more columns than the text, and new rows have only their "
-                   "default: %.*s. INSERT statements must name their columns now",
+        log_notice("%s: the table %s has more columns than its CREATE TABLE in this file. New rows "
+                   "get only the default in these columns: %.*s. INSERT statements must name their "
+                   "columns now",
                    sql->file, table, (int)(more.end - more.at), more.at);
     }
     return ok;
@@ -503,11 +504,10 @@ bool user_sql_check_name(const char *table, bool is_new, struct err *err)
 {
     /* An older table may have the name batch_changes, which came later. */
     if (name_is_taken(table) || (is_new && strcasecmp(table, "batch_changes") == 0)) {
-        return err_set(
-            err, ERR_SETTINGS, 0,
-            "output.table: '%s' is taken: batch, batch_changes, output, set_aside and names "
-            "with oncesink_ are the program's",
-            table);
+        return err_set(err, ERR_SETTINGS, 0,
+                       "output.table: '%s' is taken: Oncesink reserves batch, batch_changes, "
+                       "output, set_aside and names with oncesink_",
+                       table);
     }
     return true;
 }
@@ -523,8 +523,8 @@ bool user_sql_make_table(struct user_sql *sql, const char *table, const char *st
         ok = give_way(sql, table, wall_ms, err);
     } else if (ok && type != NULL) {
         ok = err_set(err, ERR_SETTINGS, 0,
-                     "output.table: the ledger has a %s with the name %s: take another name", type,
-                     table);
+                     "output.table: the ledger has a %s with the name %s: choose another name",
+                     type, table);
     }
     if (ok && sqlite3_exec(sql->ledger->db, statement, NULL, NULL, NULL) != SQLITE_OK) {
         ok = err_set(err, ERR_SETTINGS, 0, "output.table: the table %s can't be created: %s", table,

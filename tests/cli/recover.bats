@@ -193,7 +193,7 @@ run_it() {
     before=$(sha256sum copy.db)
     run_it backup --json job.db copy.db
     [ "$status" -eq 64 ]
-    [[ $complaints == *"copy.db is there already"* ]]
+    [[ $complaints == *"copy.db already exists"* ]]
     [ "$before" = "$(sha256sum copy.db)" ]
     run_it backup --json job.db other.db
     [ "$(sqlite3 :memory: "SELECT json_extract('$output', '\$.sound')")" = 1 ]

@@ -365,8 +365,8 @@ SAMPLE
     echo '["null","int"]' >o.avsc
     printf '{"payload":"%b"}\n' 'Obj\\u0001' '\xc3\\u0001abcdefgh' '\\u0000abcde' >sample
     run_it --try -X value.format=avro:o.avsc -X on.bad.record=set-aside
-    [[ ${lines[0]} == *"types of a union; it begins as a container file"* ]]
-    [[ ${lines[1]} == *"types of a union; it begins as Avro's single-object encoding"* ]]
+    [[ ${lines[0]} == *"types of a union; it begins like an Avro container file"* ]]
+    [[ ${lines[1]} == *"types of a union; it begins like Avro's single-object encoding"* ]]
     [[ ${lines[2]} == *"5 bytes follow the last value; if it begins with the id of a schema"* ]]
 }
 

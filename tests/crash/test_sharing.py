@@ -156,7 +156,7 @@ def test_partitions_that_the_job_no_longer_reads_are_no_orphans(new_job):
     job.service.await_log("this process' now")
     time.sleep(1)
     job.service.stop()
-    assert "nobody has" not in job.service.log(), job.service.log_tail()
+    assert "no process is assigned to" not in job.service.log(), job.service.log_tail()
 
 
 @in_full_size
@@ -346,10 +346,10 @@ def test_a_member_that_has_left_in_vain_soon_stays(new_members, proxied, peer):
     members.start(clock_speed=10)       # it looks 0.3 s after a change, and then every 6 s
     members[0].await_log("this process' now", 120 * SLOWNESS)
     consumer = members.topics.begin("join_group", group=members.name, topics=[source])
-    members[0].await_log("nobody has 1 input partitions: leaving", 120 * SLOWNESS)
+    members[0].await_log("no process is assigned to 1 input partitions: leaving", 120 * SLOWNESS)
     members[0].await_log("even after a rebalance", 120 * SLOWNESS)
     time.sleep(5)
-    assert len(asked.hits) > 2 and members[0].log().count("nobody has") == 2, members.stories()
+    assert len(asked.hits) > 2 and members[0].log().count("no process is assigned to") == 2, members.stories()
     proxy.remove(asked)
     consumer.stop()
     members.feed(100)

@@ -359,7 +359,7 @@ static void two_fields_of_one_record_cannot_share_a_column(void **state)
 {
     (void)state;
     PLAY("(a_b)", SNAKE, .records = {"- {'aB':1,'a_b':2}"}, .rows = "",
-         .refused = "meet in the column a_b");
+         .refused = "would both fill the column a_b");
     PLAY("(a_b)", SNAKE, SET(exclude, "aB"), .records = {"- {'aB':1,'a_b':2}"}, .rows = "2");
     PLAY("(b)", SET(rename, "a:b"), .records = {"- {'b':2}"}, .rows = "",
          .refused = "output.table.rename = a:b, b:b");

@@ -23,8 +23,9 @@ static void a_schema_refers_to_types_of_files_before_it(void **state)
     avro_free(avro);
     assert_null(avro_new(files + 1, 1, &err));
     assert_int_equal(err.kind, ERR_SETTINGS);
-    assert_non_null(strstr(err.text, "shop.Order: field to: the schema has no type "
-                                     "\"shop.Address\", nor has a schema that it refers to"));
+    assert_non_null(strstr(err.text,
+                           "shop.Order: field to: the schema has no type "
+                           "\"shop.Address\", and neither do the schemas that it refers to"));
 }
 
 static void names_are_looked_for_in_their_namespace(void **state)

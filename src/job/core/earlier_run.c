@@ -224,12 +224,12 @@ static bool look_counts_other_ledger(struct look *look, size_t span)
         return is_alone && !look->is_anew && (look->is_new || look->is_named);
     }
     if (!is_alone && !look->has_warned) { /* it may be a former member's */
-        log_warning(
-            "cannot find out whether this is the newest ledger: the consumer group has no offsets "
-            "from this job, and '%s' has records of another ledger of this job. An older ledger "
-            "duplicates all records that were delivered after it. If the ledger is a backup, stop "
-            "the job, and see oncesink-recover(8), 'A lost or damaged ledger'",
-            look->spans[span].topic);
+        log_warning("cannot find out whether this is the newest ledger: the consumer group has no "
+                    "offsets from this job, and '%s' has records of another ledger of this job. "
+                    "With an older ledger, the job duplicates all records that newer ledgers have "
+                    "delivered. If the ledger is a backup, stop the job, and see "
+                    "oncesink-recover(8), 'A lost or damaged ledger'",
+                    look->spans[span].topic);
         look->has_warned = true;
     }
     return is_alone;
@@ -512,7 +512,7 @@ static bool look_at_empty_group(const struct look *look, struct err *err)
         err, ERR_DECISION, 0,
         "the ledger is new, but group '%s' was in use, and has lost its offsets. So the job may "
         "have run before its input was recreated. Only the earlier ledger has the old input's "
-        "records: use that ledger, or a backup. To begin without them: %s",
+        "records: use that ledger, or a backup. To begin without those records: %s",
         config->group_id, advice_command("restart-from-beginning").text);
 }
 

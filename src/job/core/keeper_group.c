@@ -103,7 +103,7 @@ bool keeper_group_ready(struct recovery *recovery, struct err *err)
     markers_doubt(recovery);
     if (delivery->transaction != NULL && !transaction_is_open(delivery->transaction)) {
         log_notice("a request of the last transaction had no clean answer: replacing the producer, "
-                   "so that a late copy of it can't act on the next");
+                   "so that a late copy of that request can't affect the next transaction");
     }
     for (int64_t failures = 1;; failures++) {
         bool fenced = is_fenced(recovery);

@@ -104,7 +104,7 @@ static void tell_slow_replica(const struct output_scan *scan, bool *told)
 
     if (!*told) {
         log_warning("output '%s'[%d] has records that can't be read yet, because a replica is "
-                    "slow; waiting for them, as they may be ours",
+                    "slow; waiting for them, as they may be this job's",
                     topic, partition);
     }
     *told = true;

@@ -272,7 +272,7 @@ bool late_writes_check_headers(struct recovery *recovery, struct err *err)
     /* A former leader may say so. A real loss is for R8, an output that lost records. */
     if (!ok && err->cause == RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE) {
         log_warning("cannot check that output records keep their headers: %s. The job checks after "
-                    "the next batch. If no batch follows, run audit",
+                    "the next batch. If no batch follows, run the command audit",
                     err->text);
         return true;
     }

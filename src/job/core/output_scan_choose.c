@@ -22,8 +22,8 @@ static bool refuse_missing(const struct recovery *recovery, const struct output 
     int64_t of = definition_find_output(&batch->definition, output->topic); /* no error topics */
 
     return err_set(err, ERR_DECISION, 0,
-                   "output '%s'[%" PRId32 "] isn't there, but the unfinished batch %" PRId64
-                   " writes to it: create it again, then start again: %s",
+                   "output '%s'[%" PRId32 "] doesn't exist, but the unfinished batch %" PRId64
+                   " writes to it: create it again, then restart the job: %s",
                    output->topic, output->partition, batch->number,
                    config_tools_partitions(recovery->runtime->config, SIDE_OUTPUTS, output->topic,
                                            info == NULL ? 0 : info->partitions,

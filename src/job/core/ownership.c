@@ -75,8 +75,8 @@ static bool refuse_same_line(const struct runtime *runtime, struct err *err)
     char *word = text_shell_word(setting);
 
     err_set(err, ERR_DECISION, 0,
-            "group '%s' has offsets from another ledger than this %s. If the same command runs "
-            "elsewhere, add -X %s to yours from now on%s%s",
+            "group '%s' has offsets from another ledger than the file %s. If the same command runs "
+            "elsewhere, add -X %s to your command from now on%s%s",
             group, runtime->config->ledger_path, word,
             is_new ? ". If the file was deleted, run this, and then your command again: " : "",
             is_new ? advice_command("restart-from-beginning --yes").text : "");

@@ -291,8 +291,9 @@ static bool ask_last_group(struct resume *resume, struct err *err)
         } else if (last.told > 0 && resume_check(&last, &trouble) &&
                    (last.newest == NULL || resume->recovery->active->plan.is_staged ||
                     last.begun == resume->recovery->active->plan.range_count)) {
-            log_notice("group.id was '%s' when batch %" PRId64 " began: that group tells how much "
-                       "of it is committed",
+            log_notice("group.id was '%s' when batch %" PRId64
+                       " began: the job reads that group's offsets to find out how much of the "
+                       "batch is committed",
                        group, resume->recovery->active->plan.number);
             ok = resume_write(&last, err);
             resume_deinit(resume);

@@ -58,8 +58,8 @@ static bool check_batch(const struct job *job, struct err *err)
         if (there < output->partitions) {
             return err_set(err, ERR_DECISION, 0,
                            "the unfinished batch %" PRId64 " writes to output '%s' with %" PRId32
-                           " partitions, but there are %" PRId32
-                           " now. Create them, then start again: %s",
+                           " partitions, but the topic has %" PRId32
+                           " now. Add the missing partitions, then start again: %s",
                            batch->number, output->topic, output->partitions, there,
                            config_tools_partitions(job->runtime.config, SIDE_OUTPUTS, output->topic,
                                                    there, output->partitions)

@@ -170,12 +170,11 @@ static bool inputs_begin(struct topics *topics, struct new_inputs *added, enum o
     inputs_warn_of_group(topics, added);
     if (from == OFFSET_AT_TIME &&
         topics->runtime->config->start_ms > clock_wall_ms(&topics->runtime->clock)) {
-        log_warning(
-            "input.start is in the future. The job doesn't wait for that time: a new input "
-            "begins at its present end, as with latest%s",
-            topics->inputs.count > 0
-                ? ""
-                : ". If the date or the zone is wrong, correct it, and run restart-from-beginning");
+        log_warning("input.start is in the future. The job doesn't wait for that time: a new input "
+                    "begins at its present end, as with latest%s",
+                    topics->inputs.count > 0 ? ""
+                                             : ". If the date or the zone is wrong, correct it, "
+                                               "and run the command restart-from-beginning");
     }
     if (topics->inputs.count > 0) {
         const char *where = from == OFFSET_LOG_START ? "they are read from their beginning"
@@ -429,7 +428,7 @@ bool topics_inputs_refuse_cut(struct topics *topics, const char *topic, int32_t 
     err_set(err, ERR_DECISION, 0,
             "input '%s'[%d]: offset %" PRId64 " is needed next, but the log was truncated by an "
             "unclean leader election (it ends at %" PRId64
-            "). To go on with the records that are there now: %s",
+            "). To continue with the records that the log has now: %s",
             topic, (int)partition, next, log_end, advice_command("rewind --to-cut").text);
     return err_about(err, topic);
 }

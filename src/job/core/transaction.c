@@ -278,7 +278,8 @@ void transaction_abort(struct transaction *transaction, int timeout_ms)
     watchdog_disarm();
     transaction->open = false;
     if (error != NULL) {
-        log_notice("the open transaction could not be aborted in time (%s); the next start does it",
+        log_notice("the open transaction could not be aborted in time (%s); the job aborts it at "
+                   "the next start",
                    rd_kafka_error_string(error));
         rd_kafka_error_destroy(error);
     }

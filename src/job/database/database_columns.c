@@ -31,7 +31,7 @@ static bool columns_check_policies(struct postgres *postgres, const struct table
     return postgres_run(postgres, mem_print(OPEN_ROWS_SQL, (long long)def->postgres.id), err) &&
            err_set(err, ERR_SETTINGS, 0,
                    "%s has row security, and its policies don't let the job's role see and %s "
-                   "every row. A delete of such a row would do nothing. %sTo let the role reach "
+                   "every row. A delete of a hidden row would do nothing. %sTo let the role reach "
                    "all rows, run: %s",
                    def->name, is_soft ? "update" : "delete", other_way,
                    postgres_text(postgres, 0, 0));
@@ -41,10 +41,11 @@ static bool columns_check_policies(struct postgres *postgres, const struct table
 static bool columns_check_durable(const struct table_def *def, struct err *err)
 {
     if (def->postgres.is_foreign) {
-        return err_set(err, ERR_SETTINGS, 0,
-                       "%s is a foreign table, which commits apart from oncesink_job, so a crash "
-                       "could duplicate its rows. Fill an ordinary table instead",
-                       def->name);
+        return err_set(
+            err, ERR_SETTINGS, 0,
+            "%s is a foreign table, which commits separately from the job's progress (the table "
+            "oncesink_job), so a crash could duplicate its rows. Fill an ordinary table instead",
+            def->name);
     }
     return def->postgres.unlogged == NULL ||
            err_set(err, ERR_SETTINGS, 0,
@@ -72,12 +73,13 @@ static bool columns_check_partitions(const struct database_columns *columns,
         const struct table_def *part = postgres_tables_peek(columns->tables, target->name);
 
         if (part != NULL && part->root_name != part->name && table_def_is_part_of(part, def)) {
-            return err_set(err, ERR_SETTINGS, 0,
-                           "%s is a partition of %s, and the job would fill both, so rows may come "
-                           "twice. If the source publishes with publish_via_partition_root, leave "
-                           "out the partitions' topics. Otherwise leave out the whole table's "
-                           "topic: add %s to input.topics.exclude, or take it out of input.topics",
-                           part->name, def->name, whole->topics.items[0]);
+            return err_set(
+                err, ERR_SETTINGS, 0,
+                "%s is a partition of %s, and the job would fill both, so rows may be duplicated. "
+                "If the source publishes with publish_via_partition_root, leave out the "
+                "partitions' topics. Otherwise leave out the whole table's topic: add %s to "
+                "input.topics.exclude, or take it out of input.topics",
+                part->name, def->name, whole->topics.items[0]);
         }
     }
     return true;
@@ -111,12 +113,14 @@ static bool columns_define_target(const struct database_columns *columns, struct
 
     if (def != NULL && target->def != NULL && target->def->postgres.id != 0 &&
         def->postgres.id != target->def->postgres.id) {
-        log_notice("the table %s was restored or recreated: the job goes on with it", def->name);
+        log_notice("the table %s was restored or recreated: the job continues with that table",
+                   def->name);
     }
     if (def != NULL && target->def != NULL && !target->needs_ddl &&
         table_def_differs(def, target->def)) {
-        log_notice("the columns of the table %s have changed: the job goes on with them",
-                   def->name);
+        log_notice(
+            "the columns of the table %s have changed: the job continues with the new columns",
+            def->name);
     }
     if (!output_table_define(columns->pipeline->table, target, def == NULL ? NULL : def->text,
                              err)) {

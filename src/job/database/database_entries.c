@@ -275,8 +275,8 @@ static bool retrying_load(struct retrying *retrying, struct err *err)
     return retrying->damaged == 0 ||
            err_set(err, ERR_DECISION, 0,
                    "an entry of oncesink_set_aside has neither a record nor a row that could be "
-                   "retried. To leave it out: UPDATE oncesink_set_aside SET state = 'kept' WHERE "
-                   "id = %" PRId64,
+                   "retried. To leave the entry out of the retry: UPDATE oncesink_set_aside SET "
+                   "state = 'kept' WHERE id = %" PRId64,
                    retrying->damaged);
 }
 

@@ -107,14 +107,14 @@ static bool sharing_start_refuse(const struct database *database, enum shared_be
                        name, config->group_id, mark->topic, mark->partition,
                        advice_command("--until-end --set group.share=false").text);
     }
-    return err_set(err, ERR_DECISION, 0,
-                   "group '%s' has offsets of '%s', but the database %s has nothing of that topic: "
-                   "it may be another database. Check output.database. To fill this database from "
-                   "where auto.offset.reset says, stop all processes, then: %s. To continue at the "
-                   "group's offsets: %s",
-                   config->group_id, mark->topic, name,
-                   advice_command("reconcile --to-last-copied --yes").text,
-                   advice_command("reconcile --yes").text);
+    return err_set(
+        err, ERR_DECISION, 0,
+        "group '%s' has offsets of '%s', but the database %s has nothing of that topic: it may be "
+        "another database. Check output.database. To fill this database from the position in "
+        "auto.offset.reset, stop all processes, then: %s. To continue at the group's offsets: %s",
+        config->group_id, mark->topic, name,
+        advice_command("reconcile --to-last-copied --yes").text,
+        advice_command("reconcile --yes").text);
 }
 
 static void sharing_start_add(struct sharing_start *start, const struct ledger_input *input,
@@ -270,10 +270,9 @@ bool database_begin_inputs(struct database *database, struct err *err)
              database_keep_trying(database, sharing_start_attempt, &start, &patience, err);
     }
     if (ok && start.alone.count > 0) {
-        log_notice(
-            "the job is shared from now on: oncesink_offset in the database %s tells how far "
-            "it is",
-            postgres_name(database->postgres));
+        log_notice("the job is shared from now on: its progress is in the table oncesink_offset of "
+                   "the database %s",
+                   postgres_name(database->postgres));
     }
     sharing_start_forget(&start);
     free((void *)start.inputs);
@@ -376,7 +375,7 @@ static bool sharing_end_commit(struct database *database, struct sharing_end *en
         !postgres_job_commit(postgres, name, &end->now, &job->topics.inputs, err)) {
         return false;
     }
-    log_notice("the job runs alone from now on: its ledger tells how far it is");
+    log_notice("the job runs alone from now on: its progress is in its ledger");
     if (counts.waiting > 0) {
         log_warning("%" PRId64 " records wait in oncesink_set_aside. They can be retried when the "
                     "job is shared again",

@@ -107,14 +107,15 @@ bool database_progress_check(const struct database_progress *progress, const str
     case ROWS_BEHIND:
         return progress_refuse_behind(progress, ledger, name, err);
     case ROWS_AHEAD:
-        return err_set(err, ERR_DECISION, 0,
-                       "the ledger is stale: the database %s has a batch %" PRId64
-                       " that this ledger hasn't written. This ledger is an old copy, or another "
-                       "process runs with a copy of it. Use the newest ledger; without it, %s: %s",
-                       name, progress->found.written.batch,
-                       progress->fills_only_database ? "continue from the database's last batch"
-                                                     : "write those batches a second time",
-                       advice_command("reconcile").text);
+        return err_set(
+            err, ERR_DECISION, 0,
+            "the ledger is stale: the database %s has a batch %" PRId64
+            " that this ledger hasn't written. This ledger is an old copy, or another process runs "
+            "with a copy of it. Use the newest ledger; if that ledger is lost, %s: %s",
+            name, progress->found.written.batch,
+            progress->fills_only_database ? "continue from the database's last batch"
+                                          : "write those batches a second time",
+            advice_command("reconcile").text);
     case ROWS_OTHER_LEDGER:
         return err_set(
             err, ERR_DECISION, 0,

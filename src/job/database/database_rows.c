@@ -71,9 +71,10 @@ static bool database_check_types(struct database *database, const struct postgre
         return true;
     }
     database->has_changed_column = true;
-    return err_set(err, database->is_shared ? ERR_TEMPORARY : ERR_DECISION, 0,
-                   "the column \"%s\" of %s has got another type since the rows were made", column,
-                   table->rows->name);
+    return err_set(
+        err, database->is_shared ? ERR_TEMPORARY : ERR_DECISION, 0,
+        "the column \"%s\" of %s has changed its type since the job prepared the batch's rows",
+        column, table->rows->name);
 }
 
 static bool batch_tables_init(struct batch_tables *tables, struct database *database,
@@ -164,8 +165,8 @@ static bool database_write_table(struct database *database, const struct postgre
     refused->table = table->rows;
     if (lost != NULL) {
         err_set(err, ERR_DECISION, 0,
-                "the batch needs its table as it was: give %s its column \"%s\" back, until these "
-                "rows are written",
+                "the batch needs its table as it was: give %s its column \"%s\" back, until the "
+                "batch's rows are written",
                 table->rows->name, lost);
         database->has_changed_column = database->job->active.plan.range_count > 0;
         return database_refused_add_table(refused, table->left_out, err);
@@ -182,8 +183,9 @@ static bool database_write_table(struct database *database, const struct postgre
             return false;
         }
         if (refused->first == 0) {
-            log_notice("batch %" PRId64 " was staged with another mapping. Its rows keep their "
-                       "fields and deletes; the new settings hold from the next batch on",
+            log_notice("batch %" PRId64
+                       " was staged with another mapping. The batch's rows and deletes are written "
+                       "as they were staged; the new settings apply from the next batch on",
                        database->job->active.plan.number);
         }
     }

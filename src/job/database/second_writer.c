@@ -219,12 +219,12 @@ bool second_writer_check_table(rd_kafka_t *admin, const struct config *config, c
     struct err ignored;
 
     if (start_group_is_ahead(admin, config, partitions, count, &ignored)) {
-        return err_set(err, ERR_DECISION, 0,
-                       "the database has no table %s, though group '%s' has read its topic: the "
-                       "connector's table may have another name. Check output.table and "
-                       "output.database. To begin a new table without the earlier records, "
-                       "create it, or remove input.start.takeover",
-                       table, config->start_group);
+        return err_set(
+            err, ERR_DECISION, 0,
+            "the database has no table %s, though group '%s' has read its topic: the connector's "
+            "table may have another name. Check output.table and output.database. To begin a new "
+            "table without the earlier records, create the table, or remove input.start.takeover",
+            table, config->start_group);
     }
     return true;
 }
@@ -267,10 +267,11 @@ static bool position_check_unwatched(rd_kafka_t *admin, const struct config *con
         return true;
     }
     if (position->is_first) {
-        return err_set(err, ERR_DECISION, 0,
-                       "%s. The job has had no batch yet. To begin at the group's offsets, move "
-                       "its ledger %s away. To read these records, set input.start = earliest",
-                       why.text, config->ledger_path);
+        return err_set(
+            err, ERR_DECISION, 0,
+            "%s. The job has had no batch yet. To begin at the group's offsets, move its ledger %s "
+            "away. To read the records that the group has already read, set input.start = earliest",
+            why.text, config->ledger_path);
     }
     log_warning("%s", why.text);
     return true;

@@ -310,8 +310,8 @@ static bool definition_refuse_replaced(const char *ours, const char *current, st
     }
     err_set(
         err, ERR_SETTINGS, JOB_DEFINITION_REPLACED,
-        "this process is no standby, and won't run the job: the job last ran with a different %s. "
-        "Copy the settings and files of the machine that ran the job last, and restart this "
+        "this process can't be a standby, and won't run the job: the job last ran with a different "
+        "%s. Copy the settings and files of the machine that ran the job last, and restart this "
         "process. To roll the job back to this machine's settings, set: job.revision = after-%.8s",
         strbuf_text(&names), definition_name(definition_hash(current)).text);
     buffer_deinit(&names);
@@ -449,7 +449,8 @@ bool job_definition_store(const struct job_definition *definition, struct ledger
         return false;
     }
     if (digest != 0 || (first != NULL && !is_unchanged)) {
-        log_notice("the job's definition is replaced: no standby with the former one takes over");
+        log_notice("the job's definition is replaced: standbys with the former settings or SQL "
+                   "won't take over");
     }
     return true;
 }

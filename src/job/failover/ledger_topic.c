@@ -51,9 +51,9 @@ bool topic_check_writer(const struct ledger_topic *it, const struct ledger_image
     }
     return strcmp(tail->writer, it->replica.timeline.id) == 0 ||
            err_set(err, ERR_RESTART, 0,
-                   "another process has taken the job over, by ledger.topic '%s'; nothing is lost, "
-                   "and the next start here is a standby. If this machine was not down, raise "
-                   "session.timeout.ms",
+                   "another process has taken the job over, through ledger.topic '%s'; nothing is "
+                   "lost, and after a restart this process is a standby. If this machine was not "
+                   "down, raise session.timeout.ms",
                    it->name);
 }
 
@@ -86,10 +86,10 @@ static bool topic_check_tail(struct ledger_topic *it, int64_t at_least, struct e
 
 void ledger_topic_warn_of_no_ledger(const struct config *config)
 {
-    log_warning(
-        "ledger.topic '%s' has no ledger yet. If the job has run before, don't recover this "
-        "ledger at once: check the topic's name, and start the machine that ran the job last",
-        config->ledger_topic);
+    log_warning("ledger.topic '%s' has no ledger yet. If the job has run before, don't run a "
+                "recovery command on this ledger yet. First check the topic's name, and start the "
+                "machine that ran the job last",
+                config->ledger_topic);
 }
 
 bool ledger_topic_is_empty(const struct ledger_topic *it)
@@ -153,8 +153,8 @@ static bool topic_mend(void *arg, struct err *err)
 
     if (it->writer.timeouts >= TIMEOUTS_MAX) {
         return err_set(err, ERR_SETTINGS, 0,
-                       "the ledger's pages take longer to reach ledger.topic '%s' than one "
-                       "transaction may: raise transaction.timeout.ms above %" PRId64
+                       "the ledger's pages take longer to reach ledger.topic '%s' than a "
+                       "transaction may last: raise transaction.timeout.ms above %" PRId64
                        ", and the brokers' transaction.max.timeout.ms if that is lower",
                        it->name, it->writer.timeout_ms);
     }
@@ -343,10 +343,11 @@ void ledger_topic_weigh(struct ledger_topic *it, size_t input_bytes)
     it->input_bytes += (int64_t)input_bytes;
     sent = ledger_topic_sent_bytes(it) - it->first_bytes;
     if (sent >> 20 >= HEAVY_MIB && sent / it->input_bytes >= HEAVY_FACTOR) {
-        log_warning("ledger.topic '%s' has got %" PRId64 " MiB of pages for %" PRId64
-                    " MiB of input. Each batch sends each page that it changes, so scattered "
-                    "updates cost a page for each row. A longer batch.interval.ms sends fewer",
-                    it->name, sent >> 20, it->input_bytes >> 20);
+        log_warning(
+            "ledger.topic '%s' has received %" PRId64 " MiB of SQLite pages for %" PRId64
+            " MiB of input. Each batch sends each page that it changes, so scattered updates cost "
+            "a page for each row. With a longer batch.interval.ms, the job sends fewer pages",
+            it->name, sent >> 20, it->input_bytes >> 20);
         it->input_bytes = -1;
     }
 }

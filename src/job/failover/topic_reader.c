@@ -100,16 +100,17 @@ bool topic_check(struct ledger_topic *it, struct err *err)
     snprintf(it->name_and_id, sizeof(it->name_and_id), "%s/%s", it->name, info->topic_id);
     if (info->partitions != 1) {
         return err_set(err, ERR_SETTINGS, 0,
-                       "ledger.topic '%s' has %" PRId32 " partitions, and needs one. Name a topic "
-                       "that isn't there yet: the job creates it",
+                       "ledger.topic '%s' has %" PRId32
+                       " partitions, but must have exactly one. Name a topic that doesn't exist "
+                       "yet: the job creates it",
                        it->name, info->partitions);
     }
     if (info->cleanup_policy[0] != '\0' && strcmp(info->cleanup_policy, "compact") != 0) {
-        return err_set(err, ERR_SETTINGS, 0,
-                       "ledger.topic '%s' has cleanup.policy=%s, which would delete pages. Set "
-                       "cleanup.policy=compact, or name a topic that isn't there yet: the job "
-                       "creates it",
-                       it->name, info->cleanup_policy);
+        return err_set(
+            err, ERR_SETTINGS, 0,
+            "ledger.topic '%s' has cleanup.policy=%s, which would delete pages. Set "
+            "cleanup.policy=compact, or name a topic that doesn't exist yet: the job creates it",
+            it->name, info->cleanup_policy);
     }
     if (info->rights_known && !info->may_read) {
         return topic_refuse_right(it, "Read", err);

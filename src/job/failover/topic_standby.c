@@ -198,7 +198,8 @@ bool standby_await_turn(struct ledger_topic *it, bool waits, bool *is_due_out, s
             return standby_refuse_running(it, err);
         }
         if (is_inside && waits && !it->is_standby) {
-            log_notice("standby: another process runs the job; this one takes over when that ends");
+            log_notice("standby: another process runs the job; this one takes over when that "
+                       "process ends");
             it->is_standby = true;
         }
         if (is_inside) {

@@ -205,9 +205,9 @@ static bool start_check_image(struct ledger_topic *it, bool has_kept_file, struc
     if (!has_kept_file) {
         return topic_refuse_damage(it, err);
     }
-    log_warning(
-        "ledger.topic '%s' has lost records, or has damaged ones; this ledger replaces them",
-        it->name);
+    log_warning("ledger.topic '%s' has lost records, or has damaged ones; the job writes the local "
+                "ledger to the topic again",
+                it->name);
     return true;
 }
 
@@ -296,7 +296,8 @@ bool ledger_topic_name_first(const struct config *config, struct err *err)
         ok = standby_await_alone(it, err) && writer_fence(it, err) &&
              writer_claim(it, LEDGER_KEY_FIRST, look.local.uuid, err);
         if (ok) {
-            log_notice("the job begins with this ledger; other machines wait until it starts here");
+            log_notice("the job's first start will use this ledger; other machines wait until the "
+                       "job has started here");
         }
     } else if (ok && look.restores) {
         log_warning("ledger.topic '%s' has a ledger already, and the next start replaces the local "

@@ -106,7 +106,8 @@ bool writer_fence(struct ledger_topic *it, struct err *err)
     }
     return err_set(
         err, ERR_DECISION, err->cause,
-        "the job's user may not use the name of ledger.topic as a transactional id: %s",
+        "the job's user may not use the name of ledger.topic as a transactional id. To allow that: "
+        "%s",
         config_tools_grant(it->config, SIDE_INPUTS, "Write", "transactional-id", it->name).text);
 }
 

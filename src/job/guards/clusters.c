@@ -30,7 +30,7 @@ static bool clusters_compare(const struct config *config, enum side side, const 
     if (side == SIDE_INPUTS) {
         return err_set(
             err, ERR_DECISION, 0,
-            LEADS "inputs are there from now on, and are to be read from their beginning: %s", now,
+            LEADS "inputs have moved to this cluster, read them from their beginning: %s", now,
             before,
             advice_command("forget --input %s",
                            config->input_topics.count > 0 ? config->input_topics.items[0] : "TOPIC")
@@ -64,11 +64,10 @@ static bool clusters_check_names(const struct topics *topics, const char *id, st
            err_set(
                err, ERR_DECISION, 0,
                "the brokers of bootstrap.servers and those of output.bootstrap.servers say that "
-               "they are the same cluster, %s, and records of '%s' would go to an input: the "
-               "job would read what it writes, without end. If it is one, fix the address, or "
-               "set other names for outputs and dead-letter topics. If they are two, give one of "
-               "them "
-               "another id (Docker's images have a fixed one: set CLUSTER_ID)",
+               "they are the same cluster, %s, and records of '%s' would go to an input: the job "
+               "would read what it writes, without end. If they are one cluster, fix the address, "
+               "or set other names for outputs and dead-letter topics. If they are two clusters, "
+               "give one of them another id (Docker's images have a fixed id: set CLUSTER_ID)",
                id, both);
 }
 

@@ -39,8 +39,9 @@ void codec_give_way(struct runtime *runtime, struct err *err)
         return;
     }
     if (strcmp(codec, "gzip") == 0) {
-        log_warning("the brokers refuse records in lz4: the job takes gzip from now on, or no "
-                    "compression if they refuse that, too. producer.compression.type chooses");
+        log_warning(
+            "the brokers refuse records in lz4: the job uses gzip from now on, or no compression "
+            "if they refuse gzip, too. To choose a codec, set producer.compression.type");
     } else {
         log_notice("the brokers refuse gzip, too: the outputs aren't compressed from now on");
     }

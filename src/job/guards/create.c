@@ -112,8 +112,8 @@ static void create_take_settings(struct topics *topics, const struct origin *ori
         return;
     }
     if (!create_knows_settings(topics, input)) {
-        log_warning("the settings of '%s' aren't known (ACL DescribeConfigs), so '%s' gets the "
-                    "brokers' defaults",
+        log_warning("the settings of '%s' can't be read (that needs the ACL DescribeConfigs), so "
+                    "'%s' gets the brokers' defaults",
                     input->topic, topic->name);
         return;
     }
@@ -295,7 +295,7 @@ static bool create_may_grow(const struct config *config, const struct topic_info
     }
     return err_set(err, ERR_DECISION, 0,
                    "input '%s' has %" PRId32 " partitions now, and its output '%s' only %" PRId32
-                   ". Add the others (%s), or let output.create.topics=true do that",
+                   ". Add the missing partitions (%s), or set output.create.topics=true",
                    input->topic, input->partitions, output->topic, output->partitions,
                    config_tools_partitions(config, SIDE_OUTPUTS, output->topic, output->partitions,
                                            input->partitions)

@@ -457,9 +457,9 @@ static bool refuse_hanging(const struct config *config, const struct marker_part
     }
     return err_set(
         err, ERR_DECISION, 0,
-        "output '%s'[%" PRId32 "] has a hanging transaction of this job at offset "
-        "%" PRId64 ", from ledger %s, and %s%sA job that has stopped can start after "
-        "the abort. To abort it: %s",
+        "output '%s'[%" PRId32 "] has a hanging transaction of this job at offset %" PRId64
+        ", from ledger %s, and %s%sIf the job has stopped, it can start again after the abort. To "
+        "abort it: %s",
         row->topic, row->partition, offset,
         is_other ? partition->other.ledger : partition->provenance.ledger, why,
         is_other && partition->state == MARKER_UNDECIDED
@@ -486,9 +486,10 @@ static struct marker_partition *markers_tell(const struct markers *markers)
         } else if (partition->state == MARKER_AWAITED && hanging == NULL) {
             hanging = partition;
         } else if (partition->state == MARKER_COMMITTED) {
-            log_warning("output '%s'[%" PRId32 "] lacks the marker of a committed transaction. "
-                        "Don't abort it: it ends when this process commits another record there, "
-                        "with the same transactional.id",
+            log_warning("output '%s'[%" PRId32
+                        "] lacks the marker of a committed transaction. Don't abort the "
+                        "transaction: it ends when this process commits another record to that "
+                        "partition, with the same transactional.id",
                         row->topic, row->partition);
         } else if (partition->state == MARKER_UNSURE) {
             log_warning("output '%s'[%" PRId32 "] has an open transaction. If this process has "

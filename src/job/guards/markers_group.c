@@ -143,11 +143,11 @@ static bool refuse_untold(const struct config *config, const struct listed_offse
     return err_set(
         err, ERR_DECISION, 0,
         "output '%s'[%" PRId32 "] has a transaction at offset %" PRId64
-        " that doesn't end, and no header shows which producer began it. If it is another "
-        "program's, start the job when it has ended. Otherwise it hangs, and its records may be "
-        "committed: save them with a read_uncommitted consumer, abort it, and start the job. When "
-        "the job has caught up, produce those that read_committed consumers still lack. To abort "
-        "it: %s",
+        " that doesn't end, and no header shows which producer began it. If the transaction is "
+        "another program's, wait for its end, then start the job. Otherwise the transaction hangs, "
+        "and its records may be committed: save them with a read_uncommitted consumer, abort the "
+        "transaction, and start the job. When the job has caught up, produce the saved records "
+        "that read_committed consumers still lack. To abort it: %s",
         stable->topic, stable->partition, stable->offset,
         config_tools_abort(config, SIDE_OUTPUTS, stable->topic, stable->partition, stable->offset)
             .text);

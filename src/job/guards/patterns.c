@@ -105,8 +105,8 @@ static void search_add_outputs(struct pattern_search *search, const struct strli
 
 static void patterns_warn_of_skipped(const char *topic, const char *why)
 {
-    log_warning("input.topics matches '%s', which isn't read: %s. To do without it, add it to "
-                "input.topics.exclude",
+    log_warning("input.topics matches '%s', which isn't read: %s. If you don't need the topic, add "
+                "it to input.topics.exclude",
                 topic, why);
 }
 
@@ -327,11 +327,11 @@ static bool patterns_check_count(const struct config *config, const struct strli
     }
 
     return inputs + outputs <= TOPICS_MAX ||
-           err_set(err, ERR_DECISION, 0,
-                   "input.topics finds %zu topics; with their outputs these are more than the %d "
-                   "that a job may have: set input.topics.exclude, or share them out among several "
-                   "jobs",
-                   inputs, TOPICS_MAX);
+           err_set(
+               err, ERR_DECISION, 0,
+               "input.topics finds %zu topics; with their outputs these are more than the %d that "
+               "a job may have: set input.topics.exclude, or divide the topics among several jobs",
+               inputs, TOPICS_MAX);
 }
 
 bool patterns_search(struct config *config, rd_kafka_t *admin, struct ledger *ledger,

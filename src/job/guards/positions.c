@@ -22,7 +22,8 @@ static bool refuse_partitions(const struct topics *topics, const struct definiti
 {
     err_set(err, ERR_DECISION, 0,
             "output.provenance=positions: output '%s' has fewer partitions than its input '%s', so "
-            "some would get the records of several. Add partitions: %s",
+            "some output partitions would get the records of several input partitions. Add "
+            "partitions: %s",
             output->topic, input->topic,
             config_tools_partitions(topics->runtime->config, SIDE_OUTPUTS, output->topic,
                                     output->partitions, input->partitions)
@@ -176,7 +177,7 @@ bool positions_check_gaps(struct topics *topics, struct err *err)
             ok = err_set(err, ERR_DECISION, 0,
                          "output '%s'[%" PRId32 "] has other records beside those of batch %" PRId64
                          ": somebody else writes there, which output.provenance=positions doesn't "
-                         "allow, or a late request has brought some of the batch twice. The whole "
+                         "allow, or a late request has duplicated a part of the batch. The whole "
                          "batch was delivered. Stop the other producer, then start again",
                          output->topic, output->partition, topics->active->plan.number);
         }

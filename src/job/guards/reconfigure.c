@@ -70,8 +70,8 @@ static bool reconfigure_note_tables(struct runtime *runtime, const char *name, s
     if (moves) {
         const struct ledger_setting note = {.name = NOTE_OTHER_TABLES, .value = (char[]){"yes"}};
 
-        log_notice("%s differs from the last start's. The job continues at its offsets, and moves "
-                   "no earlier rows",
+        log_notice("%s has changed since the last start. The job continues at its offsets, and "
+                   "moves no earlier rows",
                    name);
         ok = ledger_note_settings(runtime->ledger, &note, 1, clock_wall_ms(&runtime->clock), err);
     }
@@ -204,7 +204,8 @@ bool reconfigure_end_batch(struct recovery *recovery, struct err *err)
             batch_cut_set_aside(batch, r, until);
         }
     }
-    log_notice("the settings have changed: batch %" PRId64 " ends with what was committed",
+    log_notice("the settings have changed: batch %" PRId64
+               " is cut down to the records that were already committed",
                batch->number);
     return runtime_transaction(recovery->runtime, reconfigure_store_batch, recovery, err);
 }

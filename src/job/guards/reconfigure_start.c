@@ -117,14 +117,16 @@ static void start_advise_move(const struct job *job)
     char time[CONFIG_TIME_SIZE];
 
     if (move == MOVE_RESTART) {
-        log_warning(NO_EFFECT ". Starting over %s. To start over there, stop the job and run: %s",
-                    start_restart_cost(job), advice_command("restart-from-beginning").text);
-    } else if (move == MOVE_RESTART_WITH_LESS) {
         log_warning(
             NO_EFFECT
-            ". The job goes on where it was. restart-from-beginning would move it, but that %s. "
-            "Records that are older, or that Kafka has deleted, wouldn't be read again",
-            start_restart_cost(job));
+            ". Starting over %s. To start over at the new input.start, stop the job and run: %s",
+            start_restart_cost(job), advice_command("restart-from-beginning").text);
+    } else if (move == MOVE_RESTART_WITH_LESS) {
+        log_warning(NO_EFFECT
+                    ". The job continues at its offsets. The command restart-from-beginning would "
+                    "move the job, but that command %s. Records that are older, or that Kafka has "
+                    "deleted, wouldn't be read again",
+                    start_restart_cost(job));
     } else if (move == MOVE_SKIP) {
         const struct advice skip = config->start == CONFIG_START_LATEST
                                        ? advice_command("skip --to-end --reason input.start")
@@ -132,8 +134,8 @@ static void start_advise_move(const struct job *job)
                                                         config_time_text(config->start_ms, time));
 
         log_warning(NO_EFFECT
-                    ". So the job still delivers the records before that. To give them up, "
-                    "and keep all tables, stop the job and run: %s",
+                    ". So the job still delivers the records before the new input.start. To skip "
+                    "those records, and keep all tables, stop the job and run: %s",
                     skip.text);
     }
 }

@@ -47,7 +47,7 @@ static bool fetch_damaged(struct source *source, struct source_partition *partit
                 "%s[%" PRId32 "]: what comes from offset %" PRId64
                 " on can't be read: %s. Restore the partition from a replica. Otherwise delete up "
                 "to and including the damaged records, once all consumers have reached them, and "
-                "run accept-loss",
+                "run the command accept-loss",
                 partition->topic, partition->partition, partition->next, partition->text);
         return err_about(err, partition->topic);
     }

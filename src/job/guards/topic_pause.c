@@ -114,7 +114,8 @@ void topic_pause_add_group(struct topics *topics, const struct strlist *group,
     }
     topics_find_pause(topics, why->topic)->cause = TOPIC_PAUSE_FOR_TABLE;
     err_set(&waits, ERR_DECISION, 0,
-            "it waits for '%s': they fill one table, or tables that foreign keys join", why->topic);
+            "it waits for '%s': both topics fill the same table, or tables that foreign keys link",
+            why->topic);
     for (size_t i = 0; i < group->count; i++) {
         if (!topics_is_paused(topics, group->items[i])) {
             topic_pause_begin(topics, group->items[i], why->topic, &waits);

@@ -58,7 +58,7 @@ static void until_end_lower_goals(struct planner *planner, const struct listed_o
             is_held = true;
             log_warning("--end-time isn't reached in '%s'[%" PRId32
                         "]: a transaction is open at %" PRId64
-                        ", so this run ends there. For the rest, run it again "
+                        ", so this run ends there. For the remaining records, run the job again "
                         "when the transaction has ended",
                         goal->topic, goal->partition, wanted);
         }

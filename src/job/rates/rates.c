@@ -86,7 +86,8 @@ static void warn_of_uncapped(const struct planner *planner)
         log_warning("rate.max.per.partition leaves %" PRId64 " partitions out ('%s'[%" PRId32
                     "] for example). In a batch with capped partitions, the job reads only "
                     "rate.min.per.partition = %" PRId64
-                    " records from each%s. Add *=N to give them a cap, or *=0 for no limit",
+                    " records from each%s. Add *=N to that setting to give these partitions a cap, "
+                    "or *=0 for no limit",
                     count, topic, partition, config->rate_min_per_partition,
                     config->backpressure ? " until back-pressure has a rate" : "");
     }
@@ -102,8 +103,9 @@ static void warn_of_never(const struct config *config)
 
         if (config->rate_min_per_partition == 0 && interval_ms > 0 && cap > 0 &&
             (double)interval_ms / 1000.0 * (double)cap < 1) {
-            log_warning("a cap of %" PRId64 " records/s is less than a record in batch.interval.ms "
-                        "= %" PRId64 ", and rate.min.per.partition is 0: its partitions are never "
+            log_warning("a cap of %" PRId64
+                        " records/s is less than a record in batch.interval.ms = %" PRId64
+                        ", and rate.min.per.partition is 0: partitions with this cap are never "
                         "read. Raise the cap, or rate.min.per.partition",
                         cap, interval_ms);
             return;
@@ -128,13 +130,13 @@ void rates_warn_of_caps(const struct planner *planner)
             cap->partition >= info->partitions) {
             log_warning("rate.max.per.partition names '%s'[%" PRId32
                         "], but that topic has %" PRId32
-                        " partitions; the cap has no effect until it is added",
+                        " partitions; the cap has no effect until that partition is added",
                         cap->topic, cap->partition, info->partitions);
         }
         /* A pattern may match a mistyped name. The settings have warned of other strange ones. */
         if (cap->topic != NULL && info == NULL && config_inputs_has(config, cap->topic)) {
             log_warning("rate.max.per.partition names '%s', but the job has found no such topic; "
-                        "the cap has no effect until it does",
+                        "the cap has no effect until the job finds the topic",
                         cap->topic);
         }
     }
@@ -218,8 +220,8 @@ void rates_count(const struct planner *planner, struct ledger_settlement *settle
     int64_t before_ms;
 
     if (rates_is_stale(planner, &planner->estimate, planner->active->plan.started_ms)) {
-        log_notice("the rate of %" PRId64 " records/s is %" PRId64 " ms old and dropped: more than "
-                   "backpressure.state.max.age.ms = %" PRId64,
+        log_notice("the estimated rate of %" PRId64 " records/s is %" PRId64
+                   " ms old and dropped: more than backpressure.state.max.age.ms = %" PRId64,
                    planner->estimate.published,
                    planner->active->plan.started_ms - planner->estimate.time_ms,
                    config->rate_state_max_age_ms);

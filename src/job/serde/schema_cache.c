@@ -126,7 +126,8 @@ static bool rules_allow_reading(const struct registry_schema *registered, struct
 
     return rule == NULL ||
            err_set(err, ERR_CONTENT, 0,
-                   "its rule '%s' encodes whole records, and Oncesink carries out no rules", rule);
+                   "its rule '%s' encodes whole records, and Oncesink doesn't run schema rules",
+                   rule);
 }
 
 static bool rules_allow_writing(const struct registry_schema *registered, struct err *err)
@@ -139,15 +140,15 @@ static bool rules_allow_writing(const struct registry_schema *registered, struct
     if (rule != NULL) {
         return err_set(err, ERR_CONTENT, 0,
                        "the rule '%s' of the latest schema encrypts or changes what is written, "
-                       "and Oncesink carries out no rules",
+                       "and Oncesink doesn't run schema rules",
                        rule);
     }
     rule = rule_find(registered, (struct rule_wanted){"domainRules", "WRITE", false});
     return rule == NULL ||
            err_set(
                err, ERR_CONTENT, 0,
-               "the latest schema has the condition '%s', and Oncesink carries out no rules. Check "
-               "the condition in the SQL, and register the schema with that rule disabled",
+               "the latest schema has the condition '%s', and Oncesink doesn't run schema rules. "
+               "Check the condition in the SQL, and register the schema with that rule disabled",
                rule);
 }
 
@@ -291,15 +292,15 @@ static bool lookup_run(struct lookup *lookup, struct named_schema *named, struct
     rule = rule_find(found, (struct rule_wanted){"domainRules", "READ", true});
     if (rule != NULL && lookup->schemas->refuses_rules) {
         err_set(err, ERR_SETTINGS, 0,
-                "schema %s of '%s' has the rule '%s', and Oncesink carries out no rules, so the "
-                "table would get encrypted fields as they are in Kafka. Name those fields in "
+                "schema %s of '%s' has the rule '%s', and Oncesink doesn't run schema rules, so "
+                "the table would get encrypted fields as they are in Kafka. Name those fields in "
                 "output.table.exclude. To store them encrypted, set: output.table.exclude =",
                 named->id, named->topic, rule);
         return err_about(err, named->topic);
     }
     if (rule != NULL && named->schema == NULL) {
-        log_notice("schema %s of '%s' has the rule '%s', and Oncesink carries out no rules: the "
-                   "job sees the fields as they are in Kafka, encrypted ones too",
+        log_notice("schema %s of '%s' has the rule '%s', and Oncesink doesn't run schema rules: "
+                   "the job sees the fields as they are in Kafka, encrypted ones too",
                    named->id, named->topic, rule);
     }
     named->schema = schema;
@@ -431,7 +432,8 @@ bool schema_cache_latest(struct schema_cache *schemas, const char *subject,
     if (told != NULL) {
         schema = latest_compile(told, id_out, err);
     } else if (kept != NULL && err->kind == ERR_TEMPORARY) {
-        log_notice("%s; going on with its answer of an earlier time to %s", err->text, path);
+        log_notice("%s; the job continues with the registry's earlier answer to %s", err->text,
+                   path);
         schema = latest_compile(kept, id_out, err);
     }
     if (told != NULL && schema != NULL && !registry_schema_keep(told, path, err)) {

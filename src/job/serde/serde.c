@@ -64,7 +64,9 @@ static bool check_registry(const struct serde *serde, const struct patience *pat
         return true;
     }
     if (err->kind == ERR_TEMPORARY) {
-        log_warning("%s; going on, as schemas that are known need no registry", err->text);
+        log_warning(
+            "%s; the job continues, as it needs no registry for the schemas that it already knows",
+            err->text);
     }
     return err->kind == ERR_TEMPORARY;
 }
@@ -104,12 +106,12 @@ static bool serde_load(struct serde *serde, enum part part, struct err *err)
         return err_wrap(err, "%s.format", PART_NAMES[part]);
     }
     outer = format->message != NULL ? NULL : schema_outer_message(serde->fixed[part], &first);
-    return outer == NULL ||
-           err_set(err, ERR_SETTINGS, 0,
-                   "%s.format names no message, and the file's first one, %s, is a part of %s. "
-                   "Name the records' message, %s or else: %s.format = protobuf:%.*s#%s",
-                   PART_NAMES[part], first, outer, first, PART_NAMES[part], format->file_size,
-                   format->file, outer);
+    return outer == NULL || err_set(err, ERR_SETTINGS, 0,
+                                    "%s.format names no message, and the file's first one, %s, is "
+                                    "a part of %s. Name the records' message after a '#'. If that "
+                                    "isn't %s, set: %s.format = protobuf:%.*s#%s",
+                                    PART_NAMES[part], first, outer, first, PART_NAMES[part],
+                                    format->file_size, format->file, outer);
 }
 
 bool serde_open(const struct config *config, struct ledger *ledger, struct runtime *runtime,
@@ -242,12 +244,12 @@ static void add_guess(bool is_avro, enum part part, struct bytes raw, struct err
                 cause.text, PART_NAMES[part]);
     } else if (is_avro && begins_with(raw, "Obj\1")) {
         err_set(err, cause.kind, 0,
-                "%s; it begins as a container file of Avro, but a record must be one bare value",
+                "%s; it begins like an Avro container file, but a record must be one bare value",
                 cause.text);
     } else if (is_avro && begins_with(raw, "\xc3\1")) {
         err_set(
             err, cause.kind, 0,
-            "%s; it begins as Avro's single-object encoding, but a record must be one bare value",
+            "%s; it begins like Avro's single-object encoding, but a record must be one bare value",
             cause.text);
     }
 }

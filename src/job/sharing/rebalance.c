@@ -53,12 +53,12 @@ static void membership_warn_if_outside(struct job *job)
     if (members_are_without_us(job) && now_ms - job->members.outside_told_ms >= OUTSIDE_TOLD_MS) {
         job->members.outside_told_ms = now_ms;
         log_warning(
-            "the group '%s' hasn't taken this process in; trying again. Brokers refuse a "
-            "session.timeout.ms (%" PRId64 ") below their group.min.session.timeout.ms (by "
-            "default 6000) or above their group.max.session.timeout.ms (1800000), a user who may "
-            "not read the group, and the name of another kind of group, such as a share group. "
-            "They may also be away, or wait for a process that has just died. With debug = cgrp "
-            "the log says more",
+            "the group '%s' hasn't taken this process in; trying again. Brokers refuse three "
+            "things: a session.timeout.ms (%" PRId64
+            ") below their group.min.session.timeout.ms (by default 6000) or above their "
+            "group.max.session.timeout.ms (1800000); a user who may not read the group; and a "
+            "group of another kind, such as a share group. The brokers may also be down, or wait "
+            "for a process that has just died. With debug = cgrp the log says more",
             config->group_id, config->session_timeout_ms);
     }
 }
@@ -109,7 +109,7 @@ static bool membership_serve(struct job *job, struct err *err)
     return is_proved &&
            err_set(err, ERR_DECISION, err->cause,
                    "another process runs with a copy of this ledger (%s), and has taken this "
-                   "one's place in the group '%s'; delete the ledger here, nothing is lost",
+                   "process's place in the group '%s'; delete the ledger here: nothing is lost",
                    config->ledger_path, config->group_id);
 }
 
@@ -266,13 +266,13 @@ static bool leave_for_orphans(struct job *job, const struct group_survey *survey
         return true;
     }
     if (job->members.leave_pause_ms == 0) {
-        log_notice(
-            "nobody has %zu input partitions: leaving the group, so that a rebalance assigns them",
-            survey->orphans);
+        log_notice("no process is assigned to %zu input partitions: leaving the group, so that a "
+                   "rebalance assigns them",
+                   survey->orphans);
     } else {
-        log_warning("nobody has %zu input partitions, even after a rebalance; "
-                    "trying that again. Do all processes of the job have the same input.topics, "
-                    "and may their users read them?",
+        log_warning("no process is assigned to %zu input partitions, even after a rebalance; "
+                    "trying another rebalance. Do all processes of the job have the same "
+                    "input.topics, and may their users read those topics?",
                     survey->orphans);
     }
     job->members.leave_pause_ms =

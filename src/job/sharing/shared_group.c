@@ -73,11 +73,12 @@ static bool refuse_moved(const struct recovery *recovery, const struct group_off
     char *moved = all != NULL ? list_moved(recovery, all, recovery->topics->inputs.count)
                               : list_moved(recovery, item, 1);
 
-    err_set(err, ERR_DECISION, 0,
-            "somebody else has set offsets in group '%s'. Stop all processes of the job. To go on "
-            "where the job was: %s. To go on at the offsets that are set now: %s. These are: %s",
-            config->group_id, advice_command("reconcile --to-last-copied --yes").text,
-            advice_command("reconcile --yes").text, moved == NULL ? "" : moved);
+    err_set(
+        err, ERR_DECISION, 0,
+        "somebody else has set offsets in group '%s'. Stop all processes of the job. To continue "
+        "where the job was: %s. To continue at the offsets that are set now: %s. These are: %s",
+        config->group_id, advice_command("reconcile --to-last-copied --yes").text,
+        advice_command("reconcile --yes").text, moved == NULL ? "" : moved);
     free(moved);
     free(all);
     return false;

@@ -204,7 +204,7 @@ static bool unmarked_refuse(const struct unmarked *unmarked, const struct ledger
             "group '%s' has no offset for '%s'[%" PRId32 "] any more. The job was at %" PRId64
             " or further, and the outputs don't show the exact offset. Kafka forgets the offsets "
             "of a group that has had no member for offsets.retention.minutes. Stop all processes "
-            "of the job, and set the offsets to where it was (kafka-consumer-groups "
+            "of the job, and set the offsets to where the job was (kafka-consumer-groups "
             "--reset-offsets): else records come twice. Then: %s",
             config->group_id, input->topic, input->partition, input->next_offset,
             advice_command("reconcile --yes").text);
@@ -216,8 +216,8 @@ static bool unmarked_refuse(const struct unmarked *unmarked, const struct ledger
             "], and the outputs don't show whether the job has read it. Kafka forgets the offsets "
             "of a group that has had no member for offsets.retention.minutes. Stop all processes "
             "of the job. If the topic was deleted and recreated: %s. Otherwise, if the job has run "
-            "before, set the offsets to where it was (kafka-consumer-groups --reset-offsets): else "
-            "records come twice. Then, or if this is its first start: %s",
+            "before, set the offsets to where the job was (kafka-consumer-groups --reset-offsets): "
+            "else records come twice. Then, or if this is its first start: %s",
             config->group_id, input->topic, input->partition,
             advice_command("forget --input %s", input->topic).text,
             advice_command("reconcile --yes").text);
@@ -227,9 +227,8 @@ static bool unmarked_refuse(const struct unmarked *unmarked, const struct ledger
         "group '%s' has no offset for '%s'[%" PRId32
         "] any more, and the outputs' last records don't show how far it was copied. Kafka forgets "
         "the offsets of a group that has had no member for offsets.retention.minutes. Stop all "
-        "processes of the job. To look through the whole outputs: %s. If they don't show it, set "
-        "the "
-        "offset yourself (kafka-consumer-groups --reset-offsets), then: %s",
+        "processes of the job. To search all records of the outputs: %s. If that finds no offset, "
+        "set the offset yourself (kafka-consumer-groups --reset-offsets), then: %s",
         config->group_id, input->topic, input->partition,
         advice_command("reconcile --to-last-copied --yes").text,
         advice_command("reconcile --yes").text);
@@ -252,15 +251,15 @@ static bool unmarked_check_copy(const struct unmarked *unmarked, size_t index, s
                                                           : last_copies_refuse(copy, err);
     }
     return copy->proof != COPIES_UNPROVED || is_in_ledger ||
-           err_set(err, ERR_DECISION, 0,
-                   "group '%s' has no offset for '%s'[%" PRId32
-                   "], and the last record that was copied isn't at offset %" PRId64
-                   " any more. Stop all processes of the job. If the topic was deleted and "
-                   "recreated, read it from its beginning (%s). If it is the same, and was "
-                   "compacted: %s",
-                   config->group_id, input->topic, input->partition, copy->next - 1,
-                   advice_command("forget --input %s", input->topic).text,
-                   advice_command("reconcile --to-last-copied --yes").text);
+           err_set(
+               err, ERR_DECISION, 0,
+               "group '%s' has no offset for '%s'[%" PRId32
+               "], and the last record that was copied isn't at offset %" PRId64
+               " any more. Stop all processes of the job. If the topic was deleted and recreated, "
+               "read it from its beginning (%s). If the topic was only compacted: %s",
+               config->group_id, input->topic, input->partition, copy->next - 1,
+               advice_command("forget --input %s", input->topic).text,
+               advice_command("reconcile --to-last-copied --yes").text);
 }
 
 static bool unmarked_report(const struct unmarked *unmarked, const char *what, size_t count,

@@ -304,7 +304,8 @@ static bool marks_commit(struct recovery *recovery, const struct group_offset *i
     if (*answer_out != MEMBERSHIP_UNCLEAR) {
         return true;
     }
-    log_notice("committing a mark: %s; joining the group again, so that a late copy is refused",
+    log_notice("committing the job's offsets: %s; joining the group again, so that brokers refuse "
+               "a late copy of that request",
                trouble.text);
     group_assignment_deinit(&recovery->topics->assignment);
     return membership_rejoin(membership, err);

@@ -88,9 +88,9 @@ static bool pipeline_check_secrets(const struct user_sql_text *source, struct er
     return !hashes || reference == NULL ||
            err_set(
                err, ERR_SETTINGS, 0,
-               "%s:%d: SQL doesn't fill in ${file:…} or ${env:…}, so sha256() would get that "
-               "text as its secret. Write hmac(VALUE) instead, and set: "
-               "output.table.hash.secret = ${file:PATH}. If the text is meant, write '$' || '{…'",
+               "%s:%d: SQL doesn't fill in ${file:…} or ${env:…}, so sha256() would get that text "
+               "as its secret. Write hmac(VALUE) instead, and set: output.table.hash.secret = "
+               "${file:PATH}. If you mean the literal text, write '$' || '{…'",
                source->file, sql_line_of(source->text, reference));
 }
 
@@ -164,8 +164,8 @@ bool pipeline_open(const struct config *config, struct ledger *ledger, int64_t w
 
     if (ok && config->output_table == NULL && !runs_over_batches(text)) {
         ok = err_set(err, ERR_SETTINGS, 0,
-                     "%s: no statement runs over a batch, so its records would vanish: INSERT INTO "
-                     "output what is to be sent",
+                     "%s: no statement runs over a batch, so the batch's records would be lost. To "
+                     "send records, write INSERT INTO output",
                      source.file);
     }
     ok = ok && pipeline_compile(config, &source, ledger, wall_ms, pipeline_out, err);

@@ -454,12 +454,12 @@ static void staging_warn_of_kept(const struct staging *staging)
         return;
     }
     name = bad_records_name(run, run->asides[0].record);
-    log_warning(
-        "%s is set aside (%s). The %s has it, and all further bad records. To try them again: %s",
-        name, run->asides[0].reason,
-        config_shares_database(config) ? "table oncesink_set_aside"
-                                       : "ledger's view set_aside_records",
-        advice_command("retry").text);
+    log_warning("%s is set aside (%s). The %s has this record, and will get all further bad "
+                "records. To try them again: %s",
+                name, run->asides[0].reason,
+                config_shares_database(config) ? "table oncesink_set_aside"
+                                               : "ledger's view set_aside_records",
+                advice_command("retry").text);
     free(name);
     is_said = true;
 }

@@ -186,7 +186,8 @@ static void resending_plan(struct resending *it)
         }
     }
     pipeline_add_dead_letters(job->pipeline, run);
-    log_notice("sending %zu dead letters again: a lost ledger may not have sent them",
+    log_notice("sending %zu dead letters again: the job's previous ledger was lost, and they may "
+               "not have been sent",
                run->outbox->count);
 }
 

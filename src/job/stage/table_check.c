@@ -104,7 +104,7 @@ bool table_check_new_keys(const struct topic_sides *metadata, const struct targe
             targets->config->table.create_tables) {
             err_set(err, ERR_DECISION, 0,
                     "output.create.tables: with the key's fields as its primary key, %s would keep "
-                    "only the latest record of each key. If that is meant, set output.table.key = "
+                    "only the latest record of each key. If you want that, set output.table.key = "
                     "key. For a row for each record, set: output.table.rules = append",
                     target->name);
             return err_about(err, target->topics.items[0]);

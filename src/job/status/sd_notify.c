@@ -63,9 +63,9 @@ void sd_notify_open(struct sd_notify *notify)
         return;
     }
     if (!address(notify, name)) {
-        log_warning("NOTIFY_SOCKET=%s is no socket that can be used: the service manager isn't "
-                    "told anything",
-                    name);
+        log_warning(
+            "NOTIFY_SOCKET=%s is not a usable socket: the service manager gets no notifications",
+            name);
         return;
     }
     notify->watchdog_ms = watchdog_wanted();

@@ -327,8 +327,9 @@ static void warn_of_pace(struct job *job, const struct ledger_settlement *row)
                           config->fetch_max_records, config->session_timeout_ms, &rate)) {
         return;
     }
-    log_warning("fetch.max.records = %" PRId64 " records take %.0f ms at the %.0f records/s of the "
-                "last batches, which should be below session.timeout.ms = %" PRId64 "; going on",
+    log_warning("a batch of fetch.max.records = %" PRId64
+                " records takes %.0f ms (at the last batches' %.0f records/s), which should be "
+                "below session.timeout.ms = %" PRId64 "; going on",
                 config->fetch_max_records, (double)config->fetch_max_records * 1000 / rate, rate,
                 config->session_timeout_ms);
 }

@@ -22,9 +22,9 @@ static void catalog_make_deleted_a_field(struct table_def *def, const struct tab
     column->source = FROM_FIELD;
     def->parts[FROM_DELETED] = NULL;
     if (old == NULL || table_def_column(old, column->name, column->name_size, 0) == NULL) {
-        log_notice("%s: this table has the form deleted-field, so its column kafka_deleted gets "
-                   "the field of that name, and deletes remove rows. For soft deletes, fill a new "
-                   "table",
+        log_notice("%s: this table keeps an earlier release's behaviour (the form deleted-field): "
+                   "its column kafka_deleted gets the records' field of that name, and deletes "
+                   "remove rows. For soft deletes, fill a new table",
                    def->name);
     }
 }

@@ -216,8 +216,8 @@ static bool target_check_empty(struct target *target, const struct table_catalog
     }
     if (has_rows) {
         err_set(err, ERR_DECISION, 0,
-                "%s has no key, and a snapshot begins again in '%s', so each row would be there "
-                "twice. If the snapshot has only some rows, or others fill the table too, see "
+                "%s has no key, and a snapshot begins again in '%s', so each row would be "
+                "duplicated. If the snapshot has only some rows, or others fill the table too, see "
                 "oncesink-debezium(7), A snapshot without a key. Otherwise run: DELETE FROM %s",
                 target->name, target->topics.items[0], target->def->name);
         return target_blame(target, err);

@@ -225,7 +225,7 @@ static bool visit_none(struct visit *visit, enum route_verdict verdict, struct e
     if (!targets->is_skip_told) {
         targets->is_skip_told = true;
         log_notice("output.table.route.others = skip leaves records of '%s' out, and counts them. "
-                   "The first one's %s",
+                   "The first skipped record's %s",
                    visit->input->topic, table_run->row.fault);
     }
     targets->unrouted->routed_records++;

@@ -80,11 +80,12 @@ static void alter_warn_of_null_keys(const struct table_def *def, const struct al
         const struct column *column = table_def_find(def, name);
 
         if (column != NULL && !column->is_required) {
-            log_notice("%s: the new key needs the column %s in older rows, too; see "
-                       "oncesink-debezium(7), A changed key. If the source's migration gave them "
-                       "all one VALUE, first run: UPDATE %s SET %s = VALUE WHERE %s IS NULL",
-                       def->name, column->name, def->postgres.primary_table, column->sql_name,
-                       column->sql_name);
+            log_notice(
+                "%s: the new key needs the column %s in older rows, too; see oncesink-debezium(7), "
+                "A changed key. If the source's migration gave all older rows the same VALUE, "
+                "first run: UPDATE %s SET %s = VALUE WHERE %s IS NULL",
+                def->name, column->name, def->postgres.primary_table, column->sql_name,
+                column->sql_name);
         }
     }
 }

@@ -57,21 +57,23 @@ bool old_offsets_refuse(const struct table_def *def, enum offset_use use, const 
     if (use == OFFSET_WITH_TOPIC && column != NULL) {
         return err_set(err, ERR_DECISION, 0,
                        "a unique key of the table %s has kafka_offset, so the new topic's records "
-                       "would overwrite the old one's rows. First give those another topic name: "
-                       "UPDATE %s SET %s = '%s@%" PRId64 "' WHERE %s = '%s';",
+                       "would overwrite the old topic's rows. First give the old rows another "
+                       "topic name: UPDATE %s SET %s = '%s@%" PRId64 "' WHERE %s = '%s';",
                        def->name, def->name, column->sql_name, topic, wall_ms / 1000,
                        column->sql_name, topic);
     }
     if (use != OFFSET_IS_VERSION) {
-        return err_set(err, ERR_DECISION, 0,
-                       "a unique key of the table %s has kafka_offset, so the new topic's records "
-                       "would overwrite the old one's rows. First set output.table to a new table",
-                       def->name);
+        return err_set(
+            err, ERR_DECISION, 0,
+            "a unique key of the table %s has kafka_offset, so the new topic's records would "
+            "overwrite the old topic's rows. First set output.table to a new table",
+            def->name);
     }
     condition = old_offsets_condition(def, use, topic);
     err_set(err, ERR_DECISION, 0,
-            "kafka_offset is the version of the table %s, so the new topic's records would be "
-            "dropped as older than their rows. First reset it: UPDATE %s SET %s = -1 WHERE %s;",
+            "kafka_offset is the version column of the table %s, so the new topic's records would "
+            "be dropped as older than the existing rows. First reset that column: UPDATE %s SET %s "
+            "= -1 WHERE %s;",
             def->name, def->name, def->parts[FROM_OFFSET]->sql_name, condition);
     free(condition);
     return false;

@@ -466,8 +466,8 @@ static bool field_map_refuse_mixing(const struct field_map *map, const struct ma
     strbuf_list(&line, ", ", "%s:%s", field->name, field->column_name);
     err_set(
         err, ERR_DECISION, 0,
-        "%s: the mapping mixes the field %.100s with another one in the column %s. Rename it "
-        "to another column, or if both mean the same, %s",
+        "%s: the mapping mixes the field %.100s with another one in the column %s. Rename one "
+        "field to another column, or if both fields mean the same, %s",
         map->def->name, field->name, field->column_name,
         mapping_advice("rename", map->config->table.rename, ERR_TEXT_MAX / 2, "%s", line.at).text);
     buffer_deinit(&line);
@@ -485,10 +485,11 @@ static bool field_map_check_names(struct field_map *map, yyjson_val *object, str
             field->shares_column ? field_map_rival(map, field, object) : NULL;
 
         if (rival != NULL) {
-            return err_set(err, ERR_DECISION, 0,
-                           "output.table: the fields %.100s and %.100s of the topic '%s' meet in "
-                           "the column %.100s. Name one of them in output.table.rename or exclude",
-                           rival->name, field->name, map->scope.topic, field->column_name);
+            return err_set(
+                err, ERR_DECISION, 0,
+                "output.table: the fields %.100s and %.100s of the topic '%s' would both fill the "
+                "column %.100s. Name one of them in output.table.rename or output.table.exclude",
+                rival->name, field->name, map->scope.topic, field->column_name);
         }
         if (field->misspelt != NULL && yyjson_obj_get(object, field->misspelt) == NULL) {
             return err_set(err, ERR_DECISION, 0,

@@ -110,7 +110,8 @@ bool headers_tell_left_out(const struct table_def *def, const struct table_setti
     while (headers.size > 0 && packed_headers_take(&headers, &name, &value)) {
         if (!header_is_technical(name)) {
             log_notice("%s doesn't get the records' headers, such as %.*s. To keep them from now "
-                       "on, set output.table.headers = store; for no notice, ignore",
+                       "on, set output.table.headers = store. To turn this notice off, set "
+                       "output.table.headers = ignore",
                        def->name, name.size < NAME_SHOWN_MAX ? (int)name.size : NAME_SHOWN_MAX,
                        name.at);
             return true;

@@ -108,9 +108,9 @@ static bool builder_takes_record_key(const struct row_builder *builder)
     }
     builder->def->cache.has_used_source_key = true;
     if (is_record) {
-        log_notice("%s: the records' key lacks a column that the table is partitioned by, and "
-                   "identifies a row without it. If several rows may share a record's key, set "
-                   "output.table.partitioned.key = primary",
+        log_notice("%s: the records' key lacks a column that the table is partitioned by, so the "
+                   "job identifies a row without that column. If several rows may share a record's "
+                   "key, set output.table.partitioned.key = primary",
                    table);
     } else if (rule == PARTITIONED_KEY_PRIMARY) {
         log_notice("%s: the whole primary key identifies a row in this job. If no two rows of the "

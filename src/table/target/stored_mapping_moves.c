@@ -114,8 +114,8 @@ static bool moves_check_column(struct moves *moves, const struct column *column,
 
     if (is_left && is_taken) { /* the catalog wouldn't show whether the ALTER has run */
         ok = err_set(err, ERR_SETTINGS, 0,
-                     "output.table.rename takes the filled column %s of %s from one field, and "
-                     "gives it to another. Do that in two starts of the job: first map the old "
+                     "output.table.rename can't move the filled column %s of %s from one field to "
+                     "another in one step. Do that in two starts of the job: first map the old "
                      "field to a new column name",
                      column->name, def->name);
     } else if (is_left) {
@@ -304,14 +304,12 @@ static bool moves_check_hashes(const struct moves *moves, struct err *err)
                   moves_keys_have(moves, now, old, &is_filled, err);
 
     return ok &&
-           (!is_filled ||
-            err_set(
-                err, ERR_SETTINGS, 0,
-                "the job has filled %s with another %s, so new records wouldn't match its rows. "
-                "Take the change back, or fill empty tables",
-                moves->def->name,
-                moves->has_other_secret ? "output.table.hash.secret"
-                                        : "output.table.hash for its key"));
+           (!is_filled || err_set(err, ERR_SETTINGS, 0,
+                                  "the job has filled %s with another %s, so new records wouldn't "
+                                  "match its rows. Undo the change, or fill empty tables",
+                                  moves->def->name,
+                                  moves->has_other_secret ? "output.table.hash.secret"
+                                                          : "output.table.hash for its key"));
 }
 
 /* The topic leaves the filled table `old`. With output.table.match, renaming that table may be
@@ -340,8 +338,8 @@ static bool moves_check_others(const struct moves *moves, const struct target *o
     *may_rename_out = true;
     return coming == NULL || /* the catalog wouldn't show whether the ALTER has run */
            err_set(err, ERR_SETTINGS, 0,
-                   "the new mapping takes the filled table %s from the topic '%s', and gives it to "
-                   "'%s'. Do that in two starts of the job: first give the tables names that "
+                   "the new mapping can't move the filled table %s from the topic '%s' to '%s' in "
+                   "one step. Do that in two starts of the job: first give the tables names that "
                    "aren't in use",
                    old->name, moves->topic, coming);
 }
@@ -490,9 +488,9 @@ static bool stored_check_pasted(const char *list, const char *stored, struct err
         added == NULL || lost == NULL || strstr(added, ".$.") == NULL ||
         strstr(lost, ".$.") == NULL ||
         err_set(err, ERR_SETTINGS, 0,
-                "output.table.exclude has gained %.100s, and lost %.100s, as after pasting one "
-                "line over another. To remove an entry, start the job once with only that change. "
-                "Otherwise %s",
+                "output.table.exclude has gained %.100s, and lost %.100s. That is refused, as one "
+                "line may have been pasted over another. To remove an entry, start the job once "
+                "with only that change. Otherwise %s",
                 added, lost, mapping_advice("exclude", list, ERR_TEXT_MAX / 2, "%s", lost).text);
 
     free(lost);
@@ -521,8 +519,9 @@ static bool stored_check_created(const struct targets *targets, const struct con
            old->table.route_others != ROUTE_OTHERS_CREATE ||
            strcmp(old->output_table, targets->config->output_table) == 0 ||
            err_set(err, ERR_SETTINGS, 0,
-                   "the job has created tables for routes, such as %s, and their rows would stay "
-                   "behind. For other names, begin a new job. Otherwise set: output.table = %s",
+                   "the job has created tables for routes, such as %s, and with other table names "
+                   "their rows would stay behind. To change the names, begin a new job. Otherwise "
+                   "set: output.table = %s",
                    targets->created.items[0], old->output_table);
 }
 

@@ -410,8 +410,8 @@ static bool target_check_sharing(const struct targets *targets, struct target *t
     }
     if (targets->config->table.match != NULL) { /* a router often joins shards */
         target->is_sharing_told = true;
-        log_notice("output.table.match joins the topics '%s' and '%s' in the same table, %s. If it "
-                   "has a key, their records with equal keys replace each other",
+        log_notice("output.table.match joins the topics '%s' and '%s' in the same table, %s. If "
+                   "the table has a key, records with equal keys replace each other",
                    target->topics.items[0], target->topics.items[1], target->name);
         return true;
     }
@@ -564,8 +564,8 @@ bool target_check_created(struct target *target, struct err *err)
 
         if (column->kind != FIELD_ANY && table_def_find(target->def, column->name) == NULL) {
             return err_set(err, ERR_DECISION, 0,
-                           "output.create.columns: the table %s didn't get the column %s: add it "
-                           "yourself, or leave the setting out",
+                           "output.create.columns: the table %s didn't get the column %s: add the "
+                           "column yourself, or remove the setting",
                            target->name, column->name);
         }
     }

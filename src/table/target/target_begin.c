@@ -178,8 +178,8 @@ void targets_warn_of_cascades(struct targets *targets)
         targets->has_mysql = drift_is_of_mysql(&targets->topics[i]->drift);
         if (targets->has_mysql) {
             log_notice("MariaDB, and MySQL before 9.6, send no events for cascades. If a foreign "
-                       "key of the source has CASCADE or SET NULL, a copy without it keeps the "
-                       "old rows; see oncesink-mysql(7)");
+                       "key of the source has CASCADE or SET NULL, a copy without that foreign key "
+                       "keeps the old rows; see oncesink-mysql(7)");
         }
     }
     for (size_t i = 0; i < targets->count; i++) {

@@ -75,7 +75,7 @@ def test_topics_come_and_go(new_scene, topics, way):
         scene.feed("b", 5, 6)
         scene.await_ids(crew, 6)
         crew.stop()
-        assert "nobody has" not in crew.stories(100_000)
+        assert "no process is assigned to" not in crew.stories(100_000)
 
         # It comes while nobody runs, and no ledger is left.
         scene.add("c", 7, 8)

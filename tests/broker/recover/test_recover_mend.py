@@ -256,7 +256,7 @@ def test_a_backup_of_a_running_ledger_is_whole_and_a_way_back(new_job):
         assert answer.code == 0 and "A lost or damaged ledger" in answer.text, answer
         assert backups[-1].stat().st_mode & 0o777 == 0o640
         time.sleep(0.2)
-    assert "there already" in refused("backup", job.service.ledger, backups[0], code=64)
+    assert "already exists" in refused("backup", job.service.ledger, backups[0], code=64)
     feeding.result()
     job.feed(100, first=2300)       # so that each backup is outdated, however late it was made
     job.await_relayed(2400)

@@ -56,8 +56,8 @@ static bool find_old(struct survey *survey, struct err *err)
     }
     if (partitions == 0 && !config_inputs_has(survey->config, topic)) {
         return err_set(err, ERR_DECISION, 0,
-                       "input.topics doesn't have '%s', so nothing of it is read. Name it there "
-                       "first, then try again",
+                       "input.topics doesn't have '%s', so the job doesn't read that topic. Add it "
+                       "to input.topics first, then try again",
                        topic);
     }
     if (!survey_check_partitions(survey, topic, err)) {

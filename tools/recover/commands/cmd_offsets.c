@@ -15,8 +15,8 @@
 static bool offsets_refuse_topic(const char *topic, struct err *err)
 {
     return err_set(err, ERR_DECISION, 0,
-                   "input '%s' was deleted and recreated, so the job's offsets mean nothing in "
-                   "it. Run the job once more, after: %s",
+                   "input '%s' was deleted and recreated, so the job's offsets don't apply to the "
+                   "new topic. Run this command, then run the job once more: %s",
                    topic, advice_command("forget --input %s", topic).text);
 }
 
@@ -80,8 +80,9 @@ static bool offsets_find_shared(struct survey *survey, int64_t *waiting_out, str
         return false;
     }
     if (!state->job.is_shared && state->job.written.batch > 0) {
-        return err_set(err, ERR_DECISION, 0,
-                       "the job has last run alone: try again with --set group.share=false");
+        return err_set(
+            err, ERR_DECISION, 0,
+            "the job's last run was without group.share: try again with --set group.share=false");
     }
     survey_keep(survey, SIDE_INPUTS, survey_is_read, NULL);
     for (size_t i = 0; i < inputs->count; i++) {

@@ -189,7 +189,7 @@ static bool conclude_lost(struct reconstruct *it, struct err *err)
         return err_set(err, ERR_DECISION, 0,
                        "group '%s' has no offsets from this job, and the outputs hold no record of "
                        "job '%s': there is nothing to recreate a ledger from; start the service, "
-                       "which creates a new one",
+                       "which creates a new ledger",
                        config->group_id, config->job_name);
     }
     if (it->survey->stages_batches && it->survey->partitions[SIDE_INPUTS].count == 0) {

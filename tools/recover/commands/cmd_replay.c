@@ -471,7 +471,7 @@ static bool check_sendable(struct replay *replay, struct err *err)
         answer_print(&survey->answer, &survey->line, survey->config);
     }
     return err_set(err, ERR_DECISION, 0,
-                   "not all can be sent again. To send the rest: %s; that leaves out:\n%s",
+                   "some records can't be sent again. To send the others: %s; that leaves out:\n%s",
                    advice_command("replay --accept-loss").text, replay->unsendable.text);
 }
 

@@ -151,16 +151,16 @@ static bool refuse_offset(const struct config *config, const struct command_line
     char *errors;
 
     if (config->on_bad_record == ON_BAD_RECORD_KEEP) {
-        return err_set(
-            err, ERR_USAGE, 0,
-            "the ledger's view set_aside_records has no record of '%s' there that could be retried",
-            given->topic);
+        return err_set(err, ERR_USAGE, 0,
+                       "the ledger's view set_aside_records has no record of '%s' at that position "
+                       "that could be retried",
+                       given->topic);
     }
     errors = config_topic_name(config->error_topic, given->topic);
     err_set(err, ERR_USAGE, 0,
-            "the ledger has no record of '%s' there that was set aside and hasn't been put through "
-            "the SQL again. If it is older than those that the ledger keeps, give its partition "
-            "and offset in the dead-letter topic: %s",
+            "the ledger has no record of '%s' at that position that is set aside and not yet "
+            "retried. If the record is too old for the ledger to keep, give its partition and "
+            "offset in the dead-letter topic: %s",
             given->topic, advice_command("retry --record %s[PARTITION]:OFFSET", errors).text);
     free(errors);
     return false;
@@ -200,9 +200,10 @@ static bool look_in_ledger(struct retrying *it, struct err *err)
     const struct survey *survey = it->survey;
 
     if (!config_stages_batches(survey->config)) {
-        return err_set(err, ERR_DECISION, 0,
-                       "this job has no SQL. To send its input again from a record on: %s",
-                       advice_command("rewind --to TOPIC[PARTITION]=OFFSET").text);
+        return err_set(
+            err, ERR_DECISION, 0,
+            "this job has no SQL. To send its input again, starting at a given record: %s",
+            advice_command("rewind --to TOPIC[PARTITION]=OFFSET").text);
     }
     if (!find_old_topics(it, err) ||
         (survey->line.assume != ASSUME_MISSING &&

@@ -71,10 +71,11 @@ static bool check_job(struct survey *survey, struct err *err)
         return err_set(err, ERR_DECISION, 0,
                        "a job that fills a database can only go back to a batch: use --to-batch");
     } else if (survey->stages_batches && !survey->line.to_cut) {
-        return err_set(err, ERR_DECISION, 0,
-                       "the job's tables have counted these records, and rewind can't undo that. "
-                       "To start over, with empty tables and from where auto.offset.reset says: %s",
-                       advice_command("restart-from-beginning").text);
+        return err_set(
+            err, ERR_DECISION, 0,
+            "the job's tables already include these records, and rewind can't undo that. To start "
+            "over with empty tables, at the position in auto.offset.reset: %s",
+            advice_command("restart-from-beginning").text);
     }
     return (survey->line.to_cut && !survey->batch.is_staged) ||
            moved_inputs_check_settled(survey, err);
@@ -149,8 +150,8 @@ static bool limit_targets(struct survey *survey, int64_t *offsets_out, struct er
             return err_set(
                 err, ERR_DECISION, 0,
                 "batch %" PRId64
-                " can't be given up: %s[%d] has lost records, whose rows only this batch still "
-                "has. Raise the database's limit until the job has written it",
+                " can't be given up: %s[%d] has lost records, and only this batch still has their "
+                "rows. Raise the database's limit until the job has written the batch",
                 survey->batch.number, partition->topic, (int)partition->partition);
         }
         if (goes_back(NULL, partition) && start >= partition->input->next_offset) {
@@ -179,11 +180,12 @@ static bool limit_targets(struct survey *survey, int64_t *offsets_out, struct er
     survey_keep(survey, SIDE_INPUTS, goes_back, NULL);
     survey->answer.nothing = inputs->count == 0;
     return !survey->in_doubt || inputs->count > 0 ||
-           err_set(err, ERR_DECISION, 0,
-                   "no input was truncated before batch %" PRId64 ", which is in doubt: start the "
-                   "service. If it stops again, because the batch needs input records that are "
-                   "gone: oncesink-recover(8), 'When nothing can be proved'",
-                   survey->batch.number);
+           err_set(
+               err, ERR_DECISION, 0,
+               "no input was truncated before batch %" PRId64
+               ", which is in doubt: start the service. If it stops again, because the batch needs "
+               "input records that are gone, see oncesink-recover(8), 'When nothing can be proved'",
+               survey->batch.number);
 }
 
 /* The job doesn't jump a second time over what `skip` has given up. */

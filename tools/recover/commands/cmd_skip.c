@@ -48,12 +48,13 @@ static bool refuse_topic(const struct survey *survey, struct err *err)
         return err_set(err, ERR_USAGE, 0, "the job has never read %s[%d]", record->topic,
                        (int)record->partition);
     }
-    return err_set(err, ERR_USAGE, 0,
-                   "what is in '%s' was set aside already. To put it through the SQL again: %s",
-                   record->topic,
-                   advice_command("retry --record %s[%d]:%" PRId64, record->topic,
-                                  (int)record->partition, record->offset)
-                       .text);
+    return err_set(
+        err, ERR_USAGE, 0,
+        "the records in '%s' were set aside already. To put this record through the SQL again: %s",
+        record->topic,
+        advice_command("retry --record %s[%d]:%" PRId64, record->topic, (int)record->partition,
+                       record->offset)
+            .text);
 }
 
 static bool put_record(struct survey *survey, const void *arg, struct err *err)

@@ -55,7 +55,7 @@ static bool judge_settings(const struct survey *survey, struct err *err)
         return err_set(err, ERR_DECISION, 0,
                        "without headers, an output record doesn't name its input record. Set "
                        "output.provenance to headers, and try again when the outputs have deleted "
-                       "the records without them");
+                       "the records that have no headers");
     }
     if (config->partitioner != PARTITIONER_SAME) {
         return err_set(err, ERR_DECISION, 0,
@@ -101,7 +101,7 @@ static bool judge_topic(const struct survey *survey, const char *topic, const ch
     }
     return partitions == copied ||
            err_set(err, ERR_DECISION, 0,
-                   "%s has %d partitions and its output %s has %d. For each there must be one",
+                   "%s has %d partitions and its output %s has %d. Both must have the same number",
                    topic, (int)partitions, output, (int)copied);
 }
 

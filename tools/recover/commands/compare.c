@@ -80,9 +80,9 @@ bool compare_init(struct compare *compare, struct survey *survey, bool is_repair
     if (compare->diff->is_mysql && config->source_excluded == NULL) {
         return err_set(
             err, ERR_SETTINGS, 0,
-            "source.exclude.columns isn't set. MySQL's values travel to the copy's server, "
-            "and may reach its log. So name the columns that the connector masks or "
-            "excludes, as DATABASE.TABLE.COLUMN; if there are none, set it to nothing");
+            "source.exclude.columns isn't set. MySQL's values travel to the copy's server, and may "
+            "reach its log. So name the columns that the connector masks or excludes, as "
+            "DATABASE.TABLE.COLUMN; if there are none, give the setting an empty value");
     }
     return true;
 }
@@ -169,7 +169,8 @@ bool compare_list(struct compare *compare, struct err *err)
         }
         if (!is_there) {
             return err_set(err, ERR_USAGE, 0,
-                           "the job fills no table '%s'. Without --table, compare lists all",
+                           "the job fills no table '%s'. Without --table, the command compare "
+                           "lists all tables",
                            line->tables[named]);
         }
     }

@@ -433,8 +433,8 @@ bool compare_await_job(struct compare *compare, struct err *err)
         if (clock_monotonic_ms() - moved_ms > stall_ms) {
             return err_set(err, ERR_TEMPORARY, 0,
                            "some rows differ, but the job hasn't written all of '%s'[%" PRId32
-                           "], and has made no progress for %" PRId64 " s. Start it, or see what "
-                           "holds it up (%s), and try again",
+                           "], and has made no progress for %" PRId64
+                           " s. Start the job, or see what holds it up (%s), and try again",
                            behind->topic, behind->partition, stall_ms / 1000,
                            advice_command("status").text);
         }

@@ -63,8 +63,8 @@ static bool jump_find_inputs(struct survey *survey, struct err *err)
         if (partition->input == NULL && jump_is_wanted(line, partition)) {
             return err_set(err, ERR_DECISION, 0,
                            "the job has no offset in %s[%d] yet. Name only other inputs, with "
-                           "--input or --to. Or start the service, which begins to read it, and "
-                           "stop it; then try again",
+                           "--input or --to. Or start the service, wait until it reads that "
+                           "partition, and stop the service; then try again",
                            partition->topic, (int)partition->partition);
         }
     }
@@ -91,7 +91,7 @@ static bool jump_limit_target(struct survey *survey, struct survey_partition *pa
 
         err_set(&why, ERR_TEMPORARY, 0,
                 "%s[%d] has an open transaction at offset %" PRId64
-                ", and the job can't jump beyond it until it has ended",
+                ", and the job can't move past that offset until the transaction has ended",
                 partition->topic, (int)partition->partition, stable);
         if (is_given) {
             *err = why;

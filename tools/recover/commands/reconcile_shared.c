@@ -408,9 +408,9 @@ static bool refuse_untold(const struct survey *survey, size_t untold, bool is_do
 
     return err_set(err, ERR_DECISION, 0,
                    "cannot determine how far %zu input partitions were copied (see above).%s Find "
-                   "each one's last copied record, set the offsets of group '%s' to just after "
-                   "these (kafka-consumer-groups --reset-offsets), then: %s. But for a topic that "
-                   "was deleted and recreated, run forget instead",
+                   "each partition's last copied record, set the offsets of group '%s' to just "
+                   "after those records (kafka-consumer-groups --reset-offsets), then: %s. But for "
+                   "a topic that was deleted and recreated, use the command forget instead",
                    untold, is_done ? "" : " First do the others: add --yes.", config->group_id,
                    advice_command("reconcile --yes").text);
 }

@@ -45,7 +45,7 @@ bool reconstruct_check_lost(const struct survey *survey, struct err *err)
     if (access(path, F_OK) == 0 && survey->config->ledger_topic != NULL) {
         return err_set(
             err, ERR_USAGE, 0,
-            "the job has a ledger, here or in ledger.topic: start it. To recreate the ledger "
+            "the job has a ledger, here or in ledger.topic: start the job. To recreate the ledger "
             "anyway, set ledger.topic to a topic that isn't there yet, and move %s away",
             survey->config->ledger_path);
     }
@@ -142,10 +142,9 @@ static bool ask_all(struct reconstruct *it, struct err *err)
         return false;
     }
     if (it->is_lost && survey->config->group_share) {
-        return err_set(
-            err, ERR_DECISION, 0,
-            "several processes share this job, so nothing is lost with the ledger: start "
-            "the process, which creates a new one");
+        return err_set(err, ERR_DECISION, 0,
+                       "several processes share this job, so nothing is lost with the ledger: "
+                       "start the process, which creates a new ledger");
     }
     if (!survey_ask_database(survey, false, err) || !survey_ask_sql(survey, err)) {
         return false;
@@ -202,7 +201,7 @@ static bool read_outputs(struct reconstruct *it, struct err *err)
         if (inputs->items[i].mark.offset != it->inputs[i].group) {
             return err_set(err, ERR_TEMPORARY, 0,
                            "the offset of group '%s' at '%s'[%d] has just moved: another process "
-                           "works on this job; stop that one first, then try again",
+                           "works on this job; stop that process first, then try again",
                            survey->config->group_id, it->inputs[i].topic,
                            (int)it->inputs[i].partition);
         }
@@ -251,7 +250,7 @@ static bool check_inputs(struct reconstruct *it, struct err *err)
         }
         if (partition == NULL) {
             return err_set(err, ERR_DECISION, 0,
-                           "the outputs hold records of '%s'[%d], which isn't there or isn't in "
+                           "the outputs hold records of '%s'[%d], which doesn't exist or isn't in "
                            "input.topics: add the topic to input.topics for this command",
                            source->topic, (int)source->partition);
         }
@@ -264,9 +263,10 @@ static bool check_inputs(struct reconstruct *it, struct err *err)
                 it->definition.partitioner != PARTITIONER_SAME) {
                 return err_set(
                     err, ERR_DECISION, 0,
-                    "the group's offsets don't show where the job began in '%s'[%d]: what its last "
-                    "batch lacks can't be proved. Set input.start = earliest, and try again: then "
-                    "no record is lost or doubled, but some from before that beginning may be sent",
+                    "the group's offsets don't show where the job began in '%s'[%d]: which records "
+                    "its last batch lacks can't be proved. Set input.start = earliest, and try "
+                    "again: then no record is lost or duplicated, but the job may send some "
+                    "records from before its original start",
                     source->topic, (int)source->partition);
             }
             input->next = start < source->lowest ? start : source->lowest;
@@ -293,10 +293,11 @@ bool reconstruct_conclude(struct reconstruct *it, int64_t settled, struct err *e
     /* T is sent again, so today's definition must send its records to where they are. */
     return it->result.settled == it->result.batch || scan->misfit[0] == '\0' ||
            scan->misfit_batch != scan->evidence.batch ||
-           err_set(err, ERR_DECISION, 0,
-                   "%s: set output.topic and output.partitioner as they were for that batch; if "
-                   "partitions of the output were added since, this can't be proved",
-                   scan->misfit);
+           err_set(
+               err, ERR_DECISION, 0,
+               "%s: set output.topic and output.partitioner as they were for that batch; if "
+               "partitions of the output were added since, the batch's delivery can't be proved",
+               scan->misfit);
 }
 
 int64_t reconstruct_last_batch(const struct reconstruct *it)

@@ -68,7 +68,7 @@ static bool judge_output(const struct survey *survey, struct resolve_output *fou
     }
     if (verdict == OUTPUT_MISSING) {
         return err_set(err, ERR_DECISION, 0,
-                       "output '%s'[%d] isn't there, and batch %" PRId64
+                       "output '%s'[%d] doesn't exist, and batch %" PRId64
                        " can't be finished without it. Create it, then try again: %s",
                        output->topic, (int)output->partition, survey->batch.number,
                        survey_advise_output(survey, output->topic, output->partition).text);

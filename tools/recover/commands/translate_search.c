@@ -110,11 +110,12 @@ static bool on_copy(void *arg, struct survey_partition *copy, const rd_kafka_mes
     if (!record_headers_provenance(message, &provenance) ||
         strcmp(provenance.job, it->survey->job) != 0 || provenance.partition != input->partition ||
         strcmp(provenance.topic, input->topic) != 0) {
-        return err_set(err, ERR_DECISION, 0,
-                       "%s[%d] has other records than copies of %s[%d]: its record %" PRId64
-                       " has no header that names one",
-                       copy->topic, (int)copy->partition, input->topic, (int)input->partition,
-                       message->offset);
+        return err_set(
+            err, ERR_DECISION, 0,
+            "%s[%d] has records that aren't copies of %s[%d]: the record at offset %" PRId64
+            " has no header that names an input record",
+            copy->topic, (int)copy->partition, input->topic, (int)input->partition,
+            message->offset);
     }
     if (pair->may_be_unordered) {
         translation_add(&pair->translation, message->offset, provenance.batch, provenance.offset);

@@ -182,11 +182,12 @@ void diff_guard_finish(const struct diff_guard *guard, const struct diff *diff,
                 lost, lost + kept, diff->source.name);
     } else if (diff->is_unproven_server && table->candidates.count > 0) {
         guard_withhold_all(table);
-        err_set(&table->err, ERR_DECISION, 0,
-                "not repaired, since no event shows that Debezium reads %s. Check that "
-                "source.database is no staging server. If it is right, repair with --force, "
-                "which also allows mass deletes, and brings back rows that the copy has deleted",
-                diff->source.name);
+        err_set(
+            &table->err, ERR_DECISION, 0,
+            "not repaired, since no event shows that Debezium reads %s. Check that source.database "
+            "isn't a staging server. If the server is the right one, repair with --force, which "
+            "also allows mass deletes, and brings back rows that the copy has deleted",
+            diff->source.name);
     } else if (lost > 0 && guard->other_job != NULL) {
         if (table->comparison.key_count == 0) {
             guard_withhold_all(table); /* a changed row would be there twice */

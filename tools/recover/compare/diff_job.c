@@ -46,7 +46,7 @@ bool diff_check_job_lock(struct diff *diff, struct err *err)
 {
     return diff->job_lock == NULL || postgres_run(diff->job_lock, mem_text("SELECT 1"), err) ||
            err_set(err, ERR_FAILED, 0,
-                   "the session that kept the job from starting has ended. Repair again");
+                   "the session that kept the job from starting has ended. Run repair again");
 }
 
 /* The transaction that has last changed one of the job's rows; 0 = it has none. */
@@ -92,10 +92,9 @@ bool diff_check_writers(struct diff *diff, struct err *err)
         if (is_newer) {
             return err_set(err, ERR_DECISION, 0,
                            "a row of %s differs, and was written after the job's last batch. If "
-                           "the application has moved to the copy, a repair would undo its "
-                           "writes. If that was a person or an earlier repair, change any row in "
-                           "the source, let the "
-                           "job write it, stop the job, and repair again",
+                           "the application has moved to the copy, a repair would undo its writes. "
+                           "If a person or an earlier repair wrote the row, change any row in the "
+                           "source, let the job copy that change, stop the job, and repair again",
                            table->sql_names[IN_COPY]);
         }
     }

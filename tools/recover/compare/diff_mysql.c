@@ -58,8 +58,8 @@ static bool my_source_ask_facts(struct diff *diff, struct err *err)
                              strncmp(facts->identity, identity, SERVER_TEXT_SIZE - 1) != 0)) {
         mysql_client_disconnect(client);
         return err_set(err, ERR_TEMPORARY, 0,
-                       "another server answers now than at the start. Try again, with an address "
-                       "that leads to one server only");
+                       "the address now leads to another server than it did at the start. Try "
+                       "again, with an address that leads to one server only");
     }
     snprintf(facts->identity, SERVER_TEXT_SIZE, "%s", identity);
     snprintf(facts->database, SERVER_TEXT_SIZE, "%s", mysql_client_text(client, 0, DATABASE));
@@ -118,7 +118,7 @@ static bool my_source_check_replica(struct diff *diff, struct err *err)
         return err_set(err, ERR_DECISION, 0,
                        "source.database is a replica or read-only, %s, so its rows may be older "
                        "than the copy's. Name the primary for a repair. If this is the primary, "
-                       "grant the user %s, so that it can show that",
+                       "grant %s to the user, so that repair can verify that",
                        mysql_client_name(client),
                        is_mariadb ? "SLAVE MONITOR" : "REPLICATION CLIENT");
     }

@@ -219,7 +219,7 @@ static bool read_again(struct evidence_scan *scan, enum offset_kind end, struct 
            (scan->evidence.records == before ||
             err_set(err, ERR_TEMPORARY, 0,
                     "records of this job still arrive in its outputs: another process works on it; "
-                    "stop that one first, then try again"));
+                    "stop that process first, then try again"));
 }
 
 bool evidence_scan_read(struct evidence_scan *scan, struct err *err)

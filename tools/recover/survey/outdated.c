@@ -126,7 +126,7 @@ static bool inquiry_ask_group(struct inquiry *inquiry, struct err *err)
             outdated->signs = OUTDATED_BY_GROUP;
             err_set(&outdated->why, ERR_DECISION, 0,
                     "several processes have shared this job: set group.share = true here, too. To "
-                    "return to a single process: oncesink-availability(7)");
+                    "return to a single process, see oncesink-availability(7)");
         }
     }
     outdated->is_of_other_ledger = verdict == MARK_OTHER_LEDGER;

@@ -46,8 +46,8 @@ static bool wanting_choose(struct wanting *wanting, bool want, struct err *err)
         if (!want && wanting->records == before) {
             return err_set(
                 err, ERR_USAGE, 0,
-                "oncesink_set_aside has no entry of '%s' there in the state 'kept'. Name a record "
-                "by its input topic, partition and offset, as that table has them",
+                "oncesink_set_aside has no entry of '%s' at that position in the state 'kept'. "
+                "Name a record by its input topic, partition and offset, as that table has them",
                 given->topic);
         }
     }
@@ -61,7 +61,7 @@ bool shared_retry(struct survey *survey, struct err *err)
     if (survey->config->database == NULL) {
         return err_set(err, ERR_DECISION, 0,
                        "several processes share this job, and a retry moves no offset, so the job "
-                       "could not determine whether the retry was committed. Let a job of its own "
+                       "could not determine whether the retry was committed. Let a separate job "
                        "read the dead-letter topic. Or, if only this job reads the input, send the "
                        "dead letters to the input topic again");
     }
