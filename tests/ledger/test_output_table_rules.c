@@ -397,6 +397,28 @@ static void a_flattened_event_is_known_by_its_headers(void **state)
          .rows = "1|NULL|1");
 }
 
+#define CONTEXT     " __debezium.context.connectorName=postgresql"
+#define FLAT_INSERT "- {'a':1,'__op':'c'}" CONTEXT
+#define FLAT_UPDATE "- {'a':2,'__op':'u'}" CONTEXT
+
+static void a_flattened_change_without_a_key_is_refused_unless_the_table_is_a_log(void **state)
+{
+    (void)state;
+    PLAY("(a)", .records = {FLAT_INSERT, FLAT_UPDATE}, .is_one_by_one = true, .rows = "1",
+         .refused = "can't find its old row");
+    PLAY("(a)", .settings.key = TABLE_KEY_KEY, .records = {FLAT_INSERT, FLAT_UPDATE},
+         .is_one_by_one = true, .rows = "1", .refused = "can't find its old row");
+    PLAY("(a)", .settings.key = TABLE_KEY_KEY, .records = {FLAT_INSERT, "- -" CONTEXT},
+         .is_one_by_one = true, .rows = "1", .refused = "can't find its old row");
+    PLAY("(a)", .settings.key = TABLE_KEY_KEY,
+         .records = {FLAT_INSERT, "- {'a':1,'__op':'d','__deleted':'true'}" CONTEXT, "- -" CONTEXT},
+         .rows = "");
+    PLAY("(a, __op)", .settings.key = TABLE_KEY_KEY,
+         .records = {FLAT_INSERT, FLAT_UPDATE, "- -" CONTEXT}, .rows = "1|'c'; 2|'u'");
+    PLAY("(a)", .settings.key = TABLE_KEY_NONE, .records = {FLAT_INSERT, FLAT_UPDATE},
+         .rows = "1; 2");
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -429,6 +451,7 @@ int main(void)
         cmocka_unit_test(a_truncate_empties_the_table_of_one_partition),
         cmocka_unit_test(a_flattened_delete_deletes_unless_the_table_has_its_column),
         cmocka_unit_test(a_flattened_event_is_known_by_its_headers),
+        cmocka_unit_test(a_flattened_change_without_a_key_is_refused_unless_the_table_is_a_log),
     };
 
     return cmocka_run_group_tests(tests, started_setup, started_teardown);

@@ -18,6 +18,8 @@ struct yyjson_val;
 
 /* ExtractNewRecordState can write a delete as the old row with this field. */
 #define CHANGE_DELETED_FIELD "__deleted"
+/* Its add.fields = op adds this one. */
+#define CHANGE_OP_FIELD "__op"
 /* ByLogicalTableRouter adds this field to the key. It names the table in the source. */
 #define CHANGE_ROUTER_FIELD "__dbz__physicalTableIdentifier"
 

@@ -154,6 +154,34 @@ static bool make_ignored(struct row_builder *builder)
     return row->is_ignored;
 }
 
+/* ExtractNewRecordState drops an update's old row, and turns a delete into a tombstone. Without a
+ * key, neither finds its row. A table that stores what each record was is a log. */
+static bool row_builder_check_flat_without_key(struct row_builder *builder)
+{
+    const struct table_def *def = builder->def;
+    const struct change *change = builder->change;
+    const bool needs_old_row =
+        change->op == CHANGE_TOMBSTONE
+            ? builder->finding == FIND_BY_BEFORE && row_builder_is_of_debezium(builder) &&
+                  def->cache.has_plain_rows && !def->cache.has_delete_events &&
+                  builder->source->is_one_partition
+            : change->event == NULL &&
+                  yyjson_equals_str(yyjson_obj_get(change->row.json, CHANGE_OP_FIELD), "u");
+
+    if (!needs_old_row || row_builder_is_log(builder) || def->is_jdbc ||
+        table_def_field_column(def, CHANGE_OP_FIELD, strlen(CHANGE_OP_FIELD), 0) != NULL ||
+        table_def_field_column(def, CHANGE_DELETED_FIELD, strlen(CHANGE_DELETED_FIELD), 0) !=
+            NULL) {
+        return true;
+    }
+    return row_refuse_table(
+        builder->row,
+        "%s: a flattened update or delete can't find its old row without a key. For a copy of the "
+        "source, remove ExtractNewRecordState from the connector, and fill a new table from a new "
+        "snapshot. For a log of changes, add a column __op of text",
+        def->name);
+}
+
 static bool make_new_row(struct row_builder *builder)
 {
     const struct table_def *def = builder->def;
@@ -403,6 +431,10 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
                                 "since no key finds a record's row. Give the table a primary key. "
                                 "Or, for a row for each record, set: output.table.upsert = replace",
                                 def->name);
+    }
+    if ((builder.finding == FIND_NOTHING || builder.finding == FIND_BY_BEFORE) &&
+        !row_builder_check_flat_without_key(&builder)) {
+        return false;
     }
     if (builder.finding == FIND_NOTHING) {
         return make_new_row(&builder);

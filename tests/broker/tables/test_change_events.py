@@ -46,6 +46,14 @@ def replay(topics, name):
     return write
 
 
+def apply_log(copy, form):
+    """A flattened delete is a tombstone. Without a key it finds no row, so the job stops until the table is a log."""
+    if form == "flat":
+        assert copy.service.run("--until-end") == 77 and "keyless_changes: a flattened update or delete" in copy.service.log()
+        copy.target.run("ALTER TABLE keyless_changes ADD __op text")
+    copy.until_end()
+
+
 def copy_postgres(copy, replay, form, more_ddl=""):
     """Into the source's own DDL: first the snapshot, and then the log."""
     recorded = recording("postgres")
@@ -54,7 +62,7 @@ def copy_postgres(copy, replay, form, more_ddl=""):
     copy.until_end()
     copy.target.run(recorded["follow"])
     replay("postgres", form, "log")
-    copy.until_end()
+    apply_log(copy, form)
     copy.assert_equal(recorded["rows"], postgres_tables.lost(form))
     assert sorted(re.findall(r"warning: public\.(\S+) may differ from its source", copy.service.log_path.read_text())) == [
         "column_renamed", "column_renamed_both"]
@@ -85,7 +93,7 @@ def test_created_tables_have_the_values_of_postgres(new_copy, replay, form):
     """Snapshot and log come in one batch, so a row's insert and its changes meet there."""
     copy, recorded = new_copy(**CREATE), recording("postgres")
     replay("postgres", form, "snapshot", "log")
-    copy.until_end()
+    apply_log(copy, form)
     copy.target.run(postgres_tables.COMMON)     # the types for the casts
     copy.assert_equal(recorded["rows"], postgres_tables.lost(form, created=True), recorded["types"])
 
