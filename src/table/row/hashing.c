@@ -9,14 +9,14 @@
 
 /* ---- values ---- */
 
-bool hashing_reaches(const struct field_map *map, const char *name)
+bool hashing_reaches(const struct field_map *map, const char *name, bool or_part)
 {
     const size_t size = strlen(name);
     bool reaches = false;
 
     for (size_t i = map == NULL ? 0 : map->cut_count; map != NULL && i < map->paths.count; i++) {
         reaches |= strncasecmp(map->paths.items[i], name, size) == 0 &&
-                   strchr(".", map->paths.items[i][size]) != NULL;
+                   strchr(or_part ? "." : "", map->paths.items[i][size]) != NULL;
     }
     return reaches;
 }
@@ -187,7 +187,8 @@ static void type_hash(struct field_type *type, const char *path, struct hashed_t
         } else if (member->name != NULL && strncasecmp(member->name, path, size) == 0 &&
                    member->name[size] == '\0') {
             type_hash(member, rest, types);
-            member->is_masked = true;
+            /* The path may lead into a number, which keeps its value. */
+            member->is_masked |= rest[0] == '\0';
         }
     }
 }

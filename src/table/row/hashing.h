@@ -18,8 +18,8 @@ struct hashed_types {
 
 void hashed_types_deinit(struct hashed_types *types);
 
-/* True: the field is hashed, or a part of it is. Accepts NULL for the map. */
-bool hashing_reaches(const struct field_map *map, const char *name);
+/* True: the field is hashed; with `or_part`, a nested field counts, too. Accepts a NULL map. */
+bool hashing_reaches(const struct field_map *map, const char *name, bool or_part);
 
 /* Rewrites `record`, of which `change` was read. True: it has changed, so read it again. */
 bool hashing_apply(struct field_map *map, struct change *change, struct records *records,

@@ -21,6 +21,38 @@ def test_repair_writes_the_mapped_columns_and_no_excluded_field(drift, setting, 
     assert sorted(drift.copy.rows("TABLE user_data")) == [(1, "a", "z", None), (2, "a", "z", None), (3, "a", "z", "own")]
 
 
+@pytest.mark.parametrize("setting, entry", [("exclude", "customer.iban"), ("exclude", "$.customer.iban"), ("hash", "$.customer.iban")])
+def test_a_path_does_not_lead_into_a_column_without_nested_values(drift, setting, entry):
+    drift.set(**{f"output.table.{setting}": entry}, output__table__hash__secret="pepper" if setting == "hash" else None)
+    drift.create("invoice", "id int PRIMARY KEY, customer int", "(1, 7), (2, 8)")
+    drift.create("keyed", "customer int PRIMARY KEY", "(7)", key=["customer"])
+    drift.run_job()
+    drift.copy.run("DELETE FROM invoice WHERE id = 2; UPDATE invoice SET customer = 0; DELETE FROM keyed")
+    told = drift.recover("repair", "--yes", "--strict")
+    assert told.code == 0 and "leaves out" not in told.text, told
+    assert (sorted(drift.copy.rows("TABLE invoice")), drift.copy.rows("TABLE keyed")) == ([(1, 7), (2, 8)], [(7,)])
+
+
+@pytest.mark.parametrize("kind", ["jsonb", "text"])
+def test_repair_withholds_a_row_whose_column_is_partly_excluded(drift, kind):
+    drift.set(output__table__exclude="customer.iban")
+    drift.create("customer", "id int PRIMARY KEY, iban text", "(1, 'DE1')")
+    drift.create("note", f"id int PRIMARY KEY, v text, customer {kind}", """(1, 'a', '{"iban": "DE1"}'), (2, 'a', '{"iban": "DE2"}')""",
+                 in_copy="id int PRIMARY KEY, v text, customer text")
+    drift.run_job()
+    drift.ask("compare", "--strict", code=0)
+    drift.copy.run("DELETE FROM note WHERE id = 2; UPDATE note SET v = 'x'")
+    told = drift.recover("repair", "--yes")
+    assert told.code == 77 and "would lack customer (partly excluded)" in str(told) and "SCHEMA.TABLE.FIELD" in str(told), told
+    assert drift.copy.rows("SELECT id, v, customer FROM note") == [(1, "a", "{}")]
+
+    drift.set(output__table__exclude="public.customer.iban")
+    drift.run_job()
+    drift.ask("repair", "--yes", "--strict", code=0)
+    assert drift.copy.rows("SELECT customer FROM note ORDER BY id") == [('{"iban": "DE1"}',), ('{"iban": "DE2"}',)]
+    assert drift.copy.rows("TABLE customer") == [(1, None)]
+
+
 def test_a_partition_is_missed_in_a_root_whose_key_has_another_name(drift):
     drift.source.run("""CREATE TABLE s (id int, "dayNo" int, PRIMARY KEY (id, "dayNo")) PARTITION BY LIST ("dayNo");
                         CREATE TABLE s1 PARTITION OF s FOR VALUES IN (1); INSERT INTO s VALUES (1, 1)""")

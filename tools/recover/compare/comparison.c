@@ -21,16 +21,30 @@ static bool column_is_enum(const struct comparison *comparison, enum table_side 
 static const char EXCLUDED[] = "excluded";
 static const char HASHED[] = "hashed";
 static const char MASKED[] = "masked";
+static const char PARTLY_EXCLUDED[] = "partly excluded";
 static const char UNSENT[] = "in no event";
 
-/* output.table.exclude or include leaves the column out, or a part of it. An entry for a root in
- * the source counts even if the copy's table is no partition. */
-static bool facts_leave_unmapped(const struct comparison_facts *facts, const char *name)
+/* A path such as customer.iban can lead into the source's column. A text or bytes may contain JSON,
+ * and Debezium sends a shape as an object. */
+static bool comparison_may_nest(const struct comparison *comparison, const char *name)
+{
+    const struct column *column = table_def_find(comparison->facts.defs[IN_SOURCE], name);
+
+    return column == NULL || column->kind == COLUMN_TEXT || column->kind == COLUMN_BYTES ||
+           column->kind == COLUMN_JSON || column->kind == COLUMN_HSTORE ||
+           column->kind == COLUMN_POINT || column->kind == COLUMN_GEOMETRY ||
+           (column->kind == COLUMN_OTHER && !column_is_enum(comparison, IN_SOURCE, column));
+}
+
+/* output.table.exclude or include leaves out the column or, with `or_part`, a nested field.
+ * An entry for a root in the source counts even if the copy's table is no partition. */
+static bool facts_leave_unmapped(const struct comparison_facts *facts, const char *name,
+                                 bool or_part)
 {
     struct field_map *map = facts->defs[IN_COPY]->map;
     const char *exclude = facts->config->table.exclude;
-    bool is_unmapped =
-        field_map_excludes(map, name) || (map != NULL && mapping_cuts(&map->scope, exclude, name));
+    bool is_unmapped = field_map_excludes(map, name) ||
+                       (or_part && map != NULL && mapping_cuts(&map->scope, exclude, name));
 
     for (size_t i = 0; map != NULL && i < facts->ancestors.count; i++) {
         const char *own = strstr(map->scope.topic, facts->name);
@@ -38,7 +52,8 @@ static bool facts_leave_unmapped(const struct comparison_facts *facts, const cha
                                 map->scope.topic, facts->ancestors.items[i]);
         const struct mapping_scope scope = {.config = facts->config, .topic = topic};
 
-        is_unmapped |= mapping_lists(&scope, exclude, name) || mapping_cuts(&scope, exclude, name);
+        is_unmapped |= mapping_lists(&scope, exclude, name) ||
+                       (or_part && mapping_cuts(&scope, exclude, name));
         free(topic);
     }
     return is_unmapped;
@@ -50,6 +65,7 @@ static const char *comparison_why_unsent(const struct comparison *comparison, co
     const struct comparison_facts *facts = &comparison->facts;
     const struct source_field *field =
         facts->source_table == NULL ? NULL : source_table_field(facts->source_table, name);
+    const bool may_nest = comparison_may_nest(comparison, name);
     bool is_excluded = false;
 
     for (size_t i = 0; i <= facts->ancestors.count; i++) {
@@ -59,16 +75,19 @@ static const char *comparison_why_unsent(const struct comparison *comparison, co
         is_excluded |= config_columns_have(facts->config->source_excluded, whole);
         free(whole);
     }
-    if (is_excluded || facts_leave_unmapped(facts, name)) {
+    if (is_excluded || facts_leave_unmapped(facts, name, false)) {
         return EXCLUDED;
     }
-    if (hashing_reaches(facts->defs[IN_COPY]->map, name)) {
+    if (hashing_reaches(facts->defs[IN_COPY]->map, name, may_nest)) {
         return HASHED;
     }
-    if (field == NULL) {
-        return facts->source_table == NULL ? NULL : UNSENT;
+    if (field == NULL && facts->source_table != NULL) {
+        return UNSENT;
     }
-    return field->is_masked ? MASKED : NULL;
+    if (field != NULL && field->is_masked) {
+        return MASKED;
+    }
+    return may_nest && facts_leave_unmapped(facts, name, true) ? PARTLY_EXCLUDED : NULL;
 }
 
 /* PostgreSQL keeps the source's column from Debezium. */
@@ -91,25 +110,30 @@ static void comparison_leave_out(struct comparison *comparison, const struct col
 
     strbuf_list(&comparison->left_out, ", ", "%s (%s)", name, why);
     comparison->hides_values |= holds_field;
-    if (facts_leave_unmapped(&comparison->facts, name)) {
+    if (why == PARTLY_EXCLUDED) {
+        strbuf_list(&comparison->unmapped, ", ", "nested fields of %s", name);
+    } else if (facts_leave_unmapped(&comparison->facts, name, false)) {
         strbuf_list(&comparison->unmapped, ", ", "%s", name);
     }
     if (why == EXCLUDED || why == MASKED) {
         return;
     }
-    if (why != HASHED) {
+    if (why != HASHED && why != PARTLY_EXCLUDED) {
         strbuf_list(&comparison->unproven, ", ", "%s (%s)", name, why);
     }
     if (why == UNSENT && column_is_unpublished(comparison, pair->source)) {
         return; /* an event's row would lack it, too */
     }
     if (holds_field && comparison->insert_refusal == NULL) {
-        comparison->insert_refusal = mem_print("a new row would lack %s (%s). %s. If its default "
-                                               "will do, add %s.%s to source.exclude.columns",
-                                               name, why,
-                                               why == UNSENT ? "Wait for the table's next event"
-                                                             : "Let Debezium take a new snapshot",
-                                               comparison->facts.name, name);
+        comparison->insert_refusal = mem_print(
+            "a new row would lack %s (%s). %s. If its default "
+            "will do, add %s.%s to source.exclude.columns%s",
+            name, why,
+            why == UNSENT ? "Wait for the table's next event" : "Let Debezium take a new snapshot",
+            comparison->facts.name, name,
+            why == PARTLY_EXCLUDED ? ". If output.table.exclude means another table of that name, "
+                                     "write its entry as SCHEMA.TABLE.FIELD"
+                                   : "");
     }
 }
 
@@ -292,10 +316,11 @@ void comparison_init(struct comparison *comparison, const struct comparison_fact
         comparison_add(comparison, &source->columns[i]);
     }
     for (size_t i = 0; facts->source_table != NULL && i < facts->source_table->key.count; i++) {
-        const char *why = comparison_why_unsent(comparison, facts->source_table->key.items[i]);
+        const char *name = facts->source_table->key.items[i];
 
-        comparison->has_masked_key |= why != NULL;
-        comparison->has_hashed_key |= hashing_reaches(copy->map, facts->source_table->key.items[i]);
+        comparison->has_masked_key |= comparison_why_unsent(comparison, name) != NULL;
+        comparison->has_hashed_key |=
+            hashing_reaches(copy->map, name, comparison_may_nest(comparison, name));
     }
     comparison_choose_key(comparison);
     /* Without a key, the job finds a row by the texts of all its columns. */
