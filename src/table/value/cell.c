@@ -369,6 +369,9 @@ static const char *cell_put(const struct cell_reading *reading)
         if (!logical_type_put_json(&conversion, field.type, field.json, &cell->room)) {
             return conversion.fault;
         }
+        if (column->is_list && column->kind == COLUMN_JSON) {
+            logical_type_keep_null_documents(field.type, field.json, &cell->room);
+        }
         form = LOGICAL_DOCUMENT;
     }
     if (form == LOGICAL_NONE) {

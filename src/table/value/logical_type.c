@@ -107,7 +107,8 @@ static enum logical_form put_bits(struct conversion *conversion, const struct fi
 
 /* ---- documents ---- */
 
-static void put_hstore_text(yyjson_val *json, struct buffer *out)
+/* As an hstore has a key or a value, and an array an item. */
+static void put_quoted(yyjson_val *json, struct buffer *out)
 {
     size_t size = yyjson_get_len(json);
     char *json_text = yyjson_is_str(json) ? NULL : change_json_write(json, &size);
@@ -130,12 +131,12 @@ static void put_hstore(yyjson_val *object, struct buffer *out)
         yyjson_val *value = yyjson_obj_iter_get_val(name);
 
         buffer_put(out, ",", names.idx > 1 ? 1 : 0);
-        put_hstore_text(name, out);
+        put_quoted(name, out);
         PUT(out, "=>");
         if (yyjson_is_null(value)) {
             PUT(out, "NULL");
         } else {
-            put_hstore_text(value, out);
+            put_quoted(value, out);
         }
     }
 }
@@ -159,6 +160,37 @@ static enum logical_form put_document(struct conversion *conversion, yyjson_val 
     put_hstore(yyjson_doc_get_root(doc), out);
     yyjson_doc_free(doc);
     return is_object ? LOGICAL_TEXT : LOGICAL_SAME;
+}
+
+void logical_type_keep_null_documents(const struct field_type *type, yyjson_val *list,
+                                      struct buffer *out)
+{
+    yyjson_arr_iter items = yyjson_arr_iter_with(list);
+    bool has_null = false;
+
+    type = type != NULL && type->kind == FIELD_LIST ? field_type_item(type) : type;
+    if (type == NULL || type->kind != FIELD_JSON) {
+        return;
+    }
+    for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
+        const char *text = yyjson_get_str(item);
+
+        has_null |= text != NULL && text[strspn(text, " \t\r\n")] == 'n';
+    }
+    if (!has_null) {
+        return;
+    }
+    out->size = 0;
+    items = yyjson_arr_iter_with(list);
+    for (yyjson_val *item; (item = yyjson_arr_iter_next(&items)) != NULL;) {
+        buffer_put(out, items.idx > 1 ? "," : "{", 1);
+        if (yyjson_is_null(item)) {
+            PUT(out, "NULL");
+        } else {
+            put_quoted(item, out);
+        }
+    }
+    PUT(out, "}");
 }
 
 /* ---- any type ---- */

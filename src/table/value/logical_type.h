@@ -54,6 +54,11 @@ enum logical_form logical_type_put(struct conversion *conversion, const struct f
 bool logical_type_put_json(struct conversion *conversion, const struct field_type *type,
                            struct yyjson_val *json, struct buffer *out);
 
+/* For a json[] or jsonb[], after logical_type_put_json. In JSON, the document `null` looks like
+ * SQL's NULL. So if the list has that document, `out` gets PostgreSQL's own form: {"null",NULL}. */
+void logical_type_keep_null_documents(const struct field_type *type, struct yyjson_val *list,
+                                      struct buffer *out);
+
 /* True: the type, or one nested in it, is a logical type that may need conversion. Accepts NULL. */
 bool logical_type_may_differ(const struct field_type *type);
 

@@ -89,6 +89,16 @@ def test_the_escape_of_nul_stays_where_postgres_takes_it(new_job, database):
     assert [name for name, text in zip(types, texts, strict=True) if "u0000" in text] == types[:4]
 
 
+def test_the_document_null_in_an_array_is_not_sql_null(new_job, database):
+    documents = {"type": "array", "items": {"type": "string", "name": "io.debezium.data.Json"}}
+    items = ['{"a": "\\\\\\""}', "null", None, '"null"']
+    case = new_job("n int PRIMARY KEY, a json[], b jsonb[]")
+    case.feed(({"n": 1}, typed([N, {"field": "a", **documents}, {"field": "b", **documents}],
+                               event(None, {"n": 1, "a": items, "b": items}, "postgresql"))))
+    case.until_end()
+    assert database.rows("SELECT a::text[], b::text[] FROM t") == [(items, items)]
+
+
 @pytest.mark.parametrize("is_one_batch", [False, True])
 def test_the_advice_for_a_boolean_that_a_snapshot_sends_as_a_number_works(new_job, database, is_one_batch):
     def flag(n, kind, value):
