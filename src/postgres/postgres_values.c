@@ -73,7 +73,8 @@ static char writer_flag_of_sql(const struct postgres_writer *writer, const struc
     if (!writer_has_key(writer) || !value_is_placeholder(*value)) {
         return FLAG_VALUE;
     }
-    if (map->column->kind == COLUMN_JSON && value->at[0] == '_') { /* its cast would fail */
+    if ((map->column->kind == COLUMN_JSON && value->at[0] == '_') ||
+        map->column->kind == COLUMN_DATE) { /* its cast would fail */
         value->size = -1;
         return FLAG_UNAVAILABLE;
     }

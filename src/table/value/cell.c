@@ -62,7 +62,7 @@ static bool is_placeholder_text(yyjson_val *json)
            IS_TEXT(json, PLACEHOLDER_HSTORE);
 }
 
-static bool is_placeholder(yyjson_val *json, const struct field_type *item_type)
+bool cell_json_is_placeholder(yyjson_val *json, const struct field_type *item_type)
 {
     yyjson_val *only = yyjson_arr_size(json) == 1 ? yyjson_arr_get_first(json) : json;
 
@@ -78,7 +78,7 @@ static bool is_placeholder(yyjson_val *json, const struct field_type *item_type)
 bool cell_is_placeholder(struct bytes text)
 {
     yyjson_doc *doc = yyjson_read(text.at, (size_t)text.size, YYJSON_READ_NUMBER_AS_RAW);
-    bool is_json = doc != NULL && is_placeholder(yyjson_doc_get_root(doc), NULL);
+    bool is_json = doc != NULL && cell_json_is_placeholder(yyjson_doc_get_root(doc), NULL);
 
     yyjson_doc_free(doc);
     return is_json || strcmp(text.at, CELL_PLACEHOLDER) == 0 ||
@@ -401,8 +401,8 @@ static OUT_OF_LINE const char *cell_convert(struct cell_reading reading)
     const char *fault;
 
     if (!reading.in_key &&
-        is_placeholder(field.json,
-                       type != NULL && type->kind != FIELD_LIST ? type : field_type_item(type))) {
+        cell_json_is_placeholder(
+            field.json, type != NULL && type->kind != FIELD_LIST ? type : field_type_item(type))) {
         if (!rules->is_log) {
             cell->kind = CELL_UNAVAILABLE;
             return NULL;

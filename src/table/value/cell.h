@@ -94,6 +94,9 @@ void cell_take_scalar(struct cell *cell, struct yyjson_val *json);
  * follow the text. */
 bool cell_is_placeholder(struct bytes text);
 
+/* The same for a field. Only an array of decimals needs `item_type`. */
+bool cell_json_is_placeholder(struct yyjson_val *json, const struct field_type *item_type);
+
 /* Warns, once for the column, that a new row has got the placeholder itself. */
 void cell_warn_of_placeholder(const struct table_def *def, const struct column *column);
 

@@ -4,6 +4,7 @@
 #include "formats/avro_decimal.h"
 #include "formats/json_writer.h"
 #include "table/change/change.h"
+#include "table/value/cell.h"
 #include "table/value/logical_type_time.h"
 
 #include <yyjson.h>
@@ -344,6 +345,11 @@ static bool put_json_at(struct conversion *conversion, const struct field_type *
     struct buffer text = {0};
     enum logical_form form = LOGICAL_SAME;
 
+    /* Debezium's placeholder stays as it is: it is neither a document nor an array of dates. */
+    if (depth > 0 && (yyjson_is_arr(json) ? cell_json_is_placeholder(json, NULL)
+                                          : yyjson_equals_str(json, CELL_PLACEHOLDER))) {
+        type = NULL;
+    }
     if (type != NULL && type->kind != FIELD_ANY && depth < FIELD_DEPTH_MAX + LIST_DEPTH_MAX) {
         /* Connect writes a map whose keys are no texts as a list of pairs. */
         if (yyjson_is_arr(json) && type->kind != FIELD_MAP) {

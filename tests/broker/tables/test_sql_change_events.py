@@ -35,6 +35,20 @@ def test_a_placeholder_keeps_the_old_value(new_case, database, size):
     assert second == (3, *first[1:]) and "Debezium's placeholder" not in case.service.log()
 
 
+def test_typed_value_has_the_placeholder_as_it_comes(new_case, database):
+    document, day = {"type": "string", "name": "io.debezium.data.Json"}, {"type": "int32", "name": "io.debezium.time.Date"}
+    schema = {"type": "struct", "fields": [{"field": "doc", **document}, {"field": "docs", "type": "array", "items": document},
+                                           {"field": "days", "type": "array", "items": day}]}
+    whole = {"doc": '{"a": 1}', "docs": ["2"], "days": [1]}
+    unchanged = {"doc": LARGE, "docs": [LARGE], "days": list(LARGE.encode())}
+    database.run("CREATE TABLE t (id int PRIMARY KEY, doc jsonb, quoted jsonb, docs jsonb[], days date[], after jsonb)")
+    case = job(new_case, database, "INSERT INTO db.t (id, doc, quoted, docs, days, after) SELECT key, typed_value ->> 'doc', "
+               "typed_value -> 'doc', typed_value -> 'docs', typed_value -> 'days', typed_value FROM batch_changes")
+    case.feed(*(("1", {"schema": schema, "payload": row}) for row in (whole, unchanged)))
+    case.until_end()
+    assert database.rows("SELECT doc, quoted, docs, days::text, after FROM t") == [({"a": 1}, {"a": 1}, [2], "{1970-01-02}", unchanged)]
+
+
 def test_a_new_row_gets_the_placeholder_with_one_warning(new_case, database):
     database.run("CREATE TABLE history (at int PRIMARY KEY, body text DEFAULT '')")
     case = job(new_case, database, "INSERT INTO db.history (at, body) SELECT offset, value FROM batch", 1)
