@@ -141,6 +141,11 @@ void ddl_column_learn(const struct ddl *ddl, struct ddl_column *column, const st
         return;
     }
     kind = is_list ? item->kind : field.type->kind;
+    /* The job refuses such a decimal until the connector sends its digits. */
+    if (kind == FIELD_BYTES && (is_list ? item : field.type)->has_unusable_scale &&
+        !ddl->is_appended) {
+        kind = FIELD_DECIMAL;
+    }
     /* MySQL's times may be negative, or longer than a day. */
     if (kind == FIELD_TIME && change_connector(change) != CONNECTOR_OTHER) {
         kind = FIELD_DURATION;

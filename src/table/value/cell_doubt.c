@@ -1,5 +1,6 @@
 #include "table/value/cell_doubt.h"
 
+#include "base/advice.h"
 #include "base/count.h"
 #include "base/strbuf.h"
 #include "protocol/rows.h"
@@ -255,6 +256,10 @@ static const char *doubt_encoding(const struct cell_reading *reading, const stru
     return NULL;
 }
 
+#define UNUSABLE_SCALE                                                                             \
+    "a decimal whose scale is out of range, as Debezium sends a negative one. Set the "            \
+    "connector's decimal.handling.mode=string, "
+
 static const char *doubt_type(const struct cell_reading *reading, const struct field_type *type)
 {
     const struct column *column = reading->column;
@@ -268,9 +273,18 @@ static const char *doubt_type(const struct cell_reading *reading, const struct f
     /* Debezium takes the scale of a numeric(5,-2) for 2046. */
     if (type->kind == FIELD_BYTES && type->has_unusable_scale) {
         reading->cell->is_table_fault = true;
-        return "a decimal whose scale is out of range, as Debezium sends a negative one. Set the "
-               "connector's decimal.handling.mode=string and take a new snapshot, or name the "
-               "field in output.table.exclude";
+        if (reading->in_key) {
+            reading->cell->room.size = 0;
+            strbuf_add(&reading->cell->room,
+                       UNUSABLE_SCALE "skip the older events, and then take a new snapshot. To "
+                                      "skip them, stop the job and run: %s",
+                       advice_command("skip --to-end --input %s --reason scale",
+                                      reading->rules->change->topic)
+                           .text);
+            return reading->cell->room.at;
+        }
+        return UNUSABLE_SCALE "name the field in output.table.exclude until the job has read the "
+                              "older events, and then take a new snapshot";
     }
     if (type->kind == FIELD_BYTES && column->kind == COLUMN_TEXT && !column->is_list &&
         type == reading->field.type) {

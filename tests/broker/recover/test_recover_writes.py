@@ -218,3 +218,4 @@ def test_a_decimal_that_would_become_bytes_is_refused(drift):
     drift.produce("t", [(row, row)])
     assert drift.service.run("--until-end") == 77
     assert "a decimal whose scale is out of range" in drift.service.log()
+    assert "--to-end --input" in drift.service.log()

@@ -182,3 +182,19 @@ def test_a_time_in_another_unit_than_its_column_tells_needs_an_entry(new_job, da
         case.service.settings["output.table.types"] += f", {entry}"
     case.until_end()
     assert database.rows("SELECT ns, us, ms FROM t") == [tuple(f"2026-12-24T13:45:00.{each}" for each in (123457, 123456, 123))]
+
+
+def test_the_advice_for_a_negative_scale_works(new_case, database):
+    def insert(schema, value):
+        return {"n": 1}, typed([N, {"field": "v", **schema}], event(None, {"n": 1, "v": value}, "postgresql"))
+
+    case = new_case({"in": 1}, **{"output.database": database.address, **COPY, "output.create.tables": "true"})
+    case.feed(insert({"type": "bytes", "name": "org.apache.kafka.connect.data.Decimal", "parameters": {"scale": "2046"}}, "AA=="))
+    case.until_end(77)
+    assert "output.table.exclude until the job has read the older events, and then take a new snapshot" in case.service.log()
+    case.service.settings["output.table.exclude"] = "v"
+    case.until_end()
+    case.service.settings["output.table.exclude"] = ""
+    case.feed(insert({"type": "string"}, "1200"))
+    case.until_end()
+    assert database.rows("SELECT v, pg_typeof(v)::text FROM t") == [(1200, "numeric")]
