@@ -4,6 +4,8 @@
 
 #include "base/strbuf.h"
 #include "config/config.h"
+#include "table/def/dialect.h"
+#include "table/row/field_map.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -248,6 +250,21 @@ static void a_note_of_0_5_tells_of_masks_only_for_json_or_with_a_mark(void **sta
     }
 }
 
+static void the_jobs_own_hash_proves_no_marks_of_the_connector(void **state)
+{
+    struct scene *scene = scene_new("*id integer", "*id integer",
+                                    JSON("", ID_AND_V ",{\"name\":\"m\",\"masked\":true}"), NULL);
+
+    (void)state;
+    scene->config.value_format = "registry";
+    scene->config.table.hash = "m";
+    field_map_bind(field_map_new(&scene->config, &DIALECT_POSTGRES, "shop.public.t", NULL),
+                   scene->defs[IN_COPY]);
+    assert_refusal(scene, false, "source.exclude.columns");
+    field_map_free(scene->defs[IN_COPY]->map);
+    scene_free(scene);
+}
+
 static void a_cascade_is_refused_only_if_it_would_fire(void **state)
 {
     struct scene *hard = scene_new("*id integer", "*id integer", JSON("", ID_AND_V), NULL);
@@ -273,6 +290,7 @@ int main(void)
         cmocka_unit_test(the_key_has_the_columns_of_both_tables_keys),
         cmocka_unit_test(repair_refuses_by_what_the_source_table_says),
         cmocka_unit_test(a_note_of_0_5_tells_of_masks_only_for_json_or_with_a_mark),
+        cmocka_unit_test(the_jobs_own_hash_proves_no_marks_of_the_connector),
         cmocka_unit_test(a_cascade_is_refused_only_if_it_would_fire),
     };
 

@@ -356,7 +356,7 @@ void comparison_deinit(struct comparison *comparison)
 /* ---- refusals ---- */
 
 /* A stored table may lack shows_masks. But only Connect's JSON has a schema in a plain value, and
- * one mark proves that a format has marks. */
+ * one mark proves that a format has marks, unless the job's own hash has set it. */
 static bool facts_show_masks(const struct comparison_facts *facts)
 {
     const struct source_table *source = facts->source_table;
@@ -366,7 +366,8 @@ static bool facts_show_masks(const struct comparison_facts *facts)
                   format.kind == FORMAT_PLAIN);
 
     for (size_t i = 0; i < source->count; i++) {
-        shows |= source->fields[i].is_masked;
+        shows |= source->fields[i].is_masked &&
+                 !hashing_reaches(facts->defs[IN_COPY]->map, source->fields[i].name, true);
     }
     return shows;
 }
