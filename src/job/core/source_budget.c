@@ -215,7 +215,8 @@ static void name_large_record(struct source *source, const struct source_partiti
         return;
     }
     source->largest_bytes = bytes;
-    need = usual + bytes * (config_stages_batches(source->config) ? STAGE_COPIES : MIRROR_COPIES);
+    need = usual +
+           bytes * (config_kind(source->config)->stages_batches ? STAGE_COPIES : MIRROR_COPIES);
     limit = mem_limit();
     if (need > limit) {
         log_warning("record %s[%d]:%" PRId64 " has %" PRId64 " MiB, and the process may take only "
