@@ -415,6 +415,9 @@ static void a_flattened_change_without_a_key_is_refused_unless_the_table_is_a_lo
          .rows = "");
     PLAY("(a, __op)", .settings.key = TABLE_KEY_KEY,
          .records = {FLAT_INSERT, FLAT_UPDATE, "- -" CONTEXT}, .rows = "1|'c'; 2|'u'");
+    PLAY("(a)", .settings.key = TABLE_KEY_KEY, .has_partitions = true,
+         .records = {"- {'schema':{'type':'struct','fields':[]},'payload':null}" CONTEXT},
+         .rows = "", .refused = "can't find its old row");
     PLAY("(a)", .settings.key = TABLE_KEY_NONE, .records = {FLAT_INSERT, FLAT_UPDATE},
          .rows = "1; 2");
 }

@@ -160,15 +160,17 @@ static bool row_builder_check_flat_without_key(struct row_builder *builder)
 {
     const struct table_def *def = builder->def;
     const struct change *change = builder->change;
-    const bool needs_old_row =
-        change->op == CHANGE_TOMBSTONE
-            ? builder->finding == FIND_BY_BEFORE && row_builder_is_of_debezium(builder) &&
-                  def->cache.has_plain_rows && !def->cache.has_delete_events &&
-                  builder->source->is_one_partition
-            : change->event == NULL &&
-                  yyjson_equals_str(yyjson_obj_get(change->row.json, CHANGE_OP_FIELD), "u");
+    /* A flattened delete keeps its schema, so JsonConverter wraps its null. In other formats,
+     * only the records before it tell it from the tombstone that follows a delete event. */
+    const bool is_delete = change->op == CHANGE_TOMBSTONE && builder->finding == FIND_BY_BEFORE &&
+                           row_builder_is_of_debezium(builder) && !def->cache.has_delete_events &&
+                           (change->record->value.size >= 0 ||
+                            (def->cache.has_plain_rows && builder->source->is_one_partition));
+    const bool is_update =
+        change->event == NULL &&
+        yyjson_equals_str(yyjson_obj_get(change->row.json, CHANGE_OP_FIELD), "u");
 
-    if (!needs_old_row || row_builder_is_log(builder) || def->is_jdbc ||
+    if (!(is_delete || is_update) || row_builder_is_log(builder) || def->is_jdbc ||
         table_def_field_column(def, CHANGE_OP_FIELD, strlen(CHANGE_OP_FIELD), 0) != NULL ||
         table_def_field_column(def, CHANGE_DELETED_FIELD, strlen(CHANGE_DELETED_FIELD), 0) !=
             NULL) {
