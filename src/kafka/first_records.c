@@ -206,6 +206,7 @@ static bool first_records_pass_committed(const struct time_search *search,
 {
     struct listed_offset *ends = mem_array(count, sizeof(*ends));
     struct listed_offset *stable = mem_array(count, sizeof(*stable));
+    int64_t *from = mem_array(count, sizeof(*from));
     bool is_any_held = false;
     bool ok;
 
@@ -216,15 +217,20 @@ static bool first_records_pass_committed(const struct time_search *search,
          list_offsets_get(search->admin, OFFSET_LAST_STABLE, stable, count, patience, err);
     for (size_t i = 0; ok && i < count; i++) {
         /* Beyond the last stable offset, a consumer would wait for the transaction. */
-        items[i].offset = items[i].offset < stable[i].offset ? items[i].offset : stable[i].offset;
+        from[i] = items[i].offset;
+        items[i].offset = from[i] < stable[i].offset ? from[i] : stable[i].offset;
     }
     ok = ok && first_records_pass(search->config, CLIENT_INPUT, items, count, patience, err);
     for (size_t i = 0; ok && i < count; i++) {
         items[i].is_held = items[i].is_end && items[i].offset < ends[i].offset;
         is_any_held |= items[i].is_held;
+        if (!search->ends_at_open && items[i].offset < from[i]) {
+            items[i].offset = from[i];
+        }
     }
     free(ends);
     free(stable);
+    free(from);
     return ok &&
            (!is_any_held || search->ends_at_open ||
             first_records_pass(search->config, CLIENT_INPUT_LOG, items, count, patience, err));

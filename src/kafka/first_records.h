@@ -41,8 +41,8 @@ struct first_record {
 
 struct first_records;
 
-/* Makes the consumer; doesn't wait for a broker. `purpose`: CLIENT_INPUT_LOG also finds records that
- * aren't committed, and CLIENT_INPUT those that the job reads. Errors are those of client_new. */
+/* Makes the consumer; doesn't wait for a broker. `purpose`: CLIENT_INPUT_LOG also finds records
+ * that aren't committed, and CLIENT_INPUT those that the job reads. Errors: as client_new. */
 MUST_CHECK bool first_records_new(const struct config *config, enum client_purpose purpose,
                                   struct first_records **records_out, struct err *err);
 

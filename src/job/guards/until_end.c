@@ -63,7 +63,7 @@ static void until_end_lower_goals(struct planner *planner, const struct listed_o
                         goal->topic, goal->partition, wanted);
         }
         /* A member's ledger doesn't know where the job is. */
-        if (!is_beyond && next > wanted && !topics->keeper->shares_inputs) {
+        if (!is_beyond && next > wanted && !at_time[i].is_held && !topics->keeper->shares_inputs) {
             is_beyond = true;
             log_warning("--end-time is at offset %" PRId64 " of '%s'[%" PRId32 "], but the job is "
                         "already at %" PRId64
