@@ -32,7 +32,7 @@ paste_elsewhere() { run bash -c "cd .. && $advice"; }
     sed -i 's/other/${env:JOB}/' job.conf
     JOB=orders advise
     JOB=other paste_elsewhere
-    [[ $output == *"orders.db is there"* ]]
+    [[ $output == *"orders.db already exists"* ]]
 }
 
 @test "a command has no secret, and doesn't run without it" {
@@ -49,7 +49,7 @@ paste_elsewhere() { run bash -c "cd .. && $advice"; }
 @test "a long command is whole" {
     advise -X job.name=orders -X "input.topics=$(seq -s, 1000 1120)"
     paste_elsewhere
-    [[ $output == *"orders.db is there"* ]]
+    [[ $output == *"orders.db already exists"* ]]
 }
 
 @test "a command that is too long doesn't run" {

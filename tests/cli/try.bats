@@ -595,7 +595,7 @@ FORMATS
 CREATE TABLE sums (n); INSERT INTO sums SELECT count(*) FROM batch||(sums): each process has its own ledger. Put constants into CREATE TEMP VIEW
 CREATE TABLE rates (n); INSERT INTO output (value) SELECT n FROM batch, rates||(rates)
 INSERT INTO output (value) SELECT 1; INSERT INTO db.t (n) SELECT 1|output.database=postgresql://nowhere/d|Make two jobs
-INSERT INTO output (value) SELECT 1|pipeline.idle.ms=1000|Leave the setting out
+INSERT INTO output (value) SELECT 1|pipeline.idle.ms=1000|Remove pipeline.idle.ms
 CREATE TABLE t (n)|output.table=t|Set output.database
 END
     echo "CREATE TEMP VIEW rates (n) AS VALUES (2); INSERT INTO output (value) SELECT n FROM batch, rates" >p.sql

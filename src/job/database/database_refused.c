@@ -589,7 +589,7 @@ void database_refused_report(const struct database_refused *refused)
     }
     plan->sql.set_aside += (int64_t)refused->count;
     log_warning("batch %" PRId64 ": %zu rows are refused, and set aside; the first by %s. The %s "
-                                 "has these rows. Once the target table can accept them: %s",
+                "has these rows. Once the target table can accept them: %s",
                 plan->number, refused->count, refused->rows[0].reason,
                 refused->is_member ? "table oncesink_set_aside" : "ledger's view set_aside_records",
                 advice_command("retry").text);

@@ -346,7 +346,7 @@ static bool write_patiently(struct database *database, struct shared_offsets *ra
         database->answer_ms = 2 * limit_ms;
         job->planner.records_max = half > 0 ? half : job->planner.records_max;
         log_notice("batch %" PRId64 " takes too long in the database: the next one is half as "
-                                    "large, and the job waits twice as long for an answer",
+                   "large, and the job waits twice as long for an answer",
                    job->active.plan.number);
     }
     return ok;

@@ -86,7 +86,8 @@ static void warn_of_uncapped(const struct planner *planner)
         log_warning("rate.max.per.partition leaves %" PRId64 " partitions out ('%s'[%" PRId32
                     "] for example). In a batch with capped partitions, the job reads only "
                     "rate.min.per.partition = %" PRId64
-                    " records from each%s. Add *=N to that setting to give these partitions a cap, "
+                    " records from each%s. Add *=N to rate.max.per.partition to give these "
+                    "partitions a cap, "
                     "or *=0 for no limit",
                     count, topic, partition, config->rate_min_per_partition,
                     config->backpressure ? " until back-pressure has a rate" : "");

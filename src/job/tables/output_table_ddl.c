@@ -305,8 +305,9 @@ static bool column_check_reset(const struct table_def *def, const struct column 
            (!has_values ||
             err_set(err, ERR_DECISION, 0,
                     "%s: an update that has no key, or changes the key, becomes a new row. That "
-                    "row would lose its value in the excluded column %s. If you need that column's "
-                    "values, first copy them to another table. Run: ALTER TABLE %s DROP COLUMN %s;",
+                    "row would lose its value in the excluded column %s. So the copy can't keep "
+                    "that column. If you need its values, first copy them to another table. Run: "
+                    "ALTER TABLE %s DROP COLUMN %s;",
                     def->name, column->name, def->root_name, column->sql_name));
 }
 

@@ -63,7 +63,7 @@ def test_one_record_alone(new_orders, topics):
     run_to_end(job)
     assert job.service.one("SELECT count(*) FROM seen WHERE partition = 1 AND offset = 10")[0] == 1
     assert job.service.one("SELECT count(*) FROM seen")[0] == COUNT - COUNT // 10 + 1
-    assert "has no record" in refused("retry", job.service.file, "--record", record, code=64)
+    assert "awaits a retry" in refused("retry", job.service.file, "--record", record, code=64)
 
 
 def lose_records(job):

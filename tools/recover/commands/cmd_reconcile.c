@@ -94,14 +94,14 @@ static bool check_copy(const struct reconstruct *it, bool copy, struct err *err)
             theirs = input->group;
         }
         if (theirs > ours) {
-            return err_set(
-                err, ERR_DECISION, 0,
-                "a copy of this ledger has delivered '%s'[%d] up to offset %" PRId64
-                ", this ledger only up to %" PRId64
-                ", under the same batch numbers: keep the copy, and run reconcile with the copy; "
-                "if neither ledger is ahead in every partition, " EVIDENCE_BEGIN_ANEW,
-                input->topic, (int)input->partition, theirs, ours,
-                advice_command("restart-from-beginning").text);
+            return err_set(err, ERR_DECISION, 0,
+                           "a copy of this ledger has delivered '%s'[%d] up to offset %" PRId64
+                           ", this ledger only up to %" PRId64
+                           ", under the same batch numbers. Make that copy the job's ledger, and "
+                           "run reconcile again. If neither ledger is ahead in every "
+                           "partition, " EVIDENCE_BEGIN_ANEW,
+                           input->topic, (int)input->partition, theirs, ours,
+                           advice_command("restart-from-beginning").text);
         }
     }
     return true;

@@ -158,8 +158,8 @@ static bool refuse_offset(const struct config *config, const struct command_line
     }
     errors = config_topic_name(config->error_topic, given->topic);
     err_set(err, ERR_USAGE, 0,
-            "the ledger has no record of '%s' at that position that is set aside and not yet "
-            "retried. If the record is too old for the ledger to keep, give its partition and "
+            "no record of '%s' at that position is set aside and awaits a retry. If the record is "
+            "too old for the ledger to keep, give its partition and "
             "offset in the dead-letter topic: %s",
             given->topic, advice_command("retry --record %s[PARTITION]:OFFSET", errors).text);
     free(errors);

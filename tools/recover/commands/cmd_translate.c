@@ -298,10 +298,10 @@ static bool describe_pairs(const struct translating *it, bool *same_out, struct 
             memcpy(first, text, sizeof(first));
         }
     }
-    return hitches == 0 ||
-           err_set(err, later ? ERR_TEMPORARY : ERR_DECISION, 0,
-                   "%zu of %zu partitions have no offset in the output that fits. %s", hitches,
-                   it->count, first);
+    return hitches == 0 || err_set(err, later ? ERR_TEMPORARY : ERR_DECISION, 0,
+                                   "for %zu of %zu partitions, the group's offset can't be "
+                                   "translated to the output. %s",
+                                   hitches, it->count, first);
 }
 
 static bool commit_offsets(const struct translating *it, struct err *err)

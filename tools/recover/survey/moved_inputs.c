@@ -18,8 +18,8 @@ bool moved_inputs_check_settled(const struct survey *survey, struct err *err)
     return !survey->in_doubt ||
            err_set(err, ERR_DECISION, 0,
                    "batch %" PRId64 " is in doubt (unfinished): start the service, let it finish "
-                                    "the batch, and stop the service; then try again. Finishing "
-                                    "delivers the batch's records, at most %" PRId64
+                   "the batch, and stop the service; then try again. Finishing "
+                   "delivers the batch's records, at most %" PRId64
                    ". If the service can't finish the batch: %s",
                    survey->batch.number, batch_planned(&survey->batch),
                    advice_command("mend").text);
