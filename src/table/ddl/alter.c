@@ -112,8 +112,8 @@ void alter_warn(struct alter *alter, const struct table_def *def, bool is_refuse
     static const char *const ADVICE[] = {
         [ALTER_WIDENS] = "To widen it, set output.alter.columns = true, or run",
         [ALTER_BY_HAND] = "If it shall take them, run",
-        [ALTER_CONVERTS] = "If only a setting of the connector has changed, ignore this. After a "
-                           "migration of the source, run this with that migration's USING clause",
+        [ALTER_CONVERTS] = ("If only a setting of the connector has changed, ignore this. After a "
+                            "migration of the source, run this with that migration's USING clause"),
     };
 
     for (size_t i = 0; i < alter->count; i++) {
