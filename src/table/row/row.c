@@ -434,18 +434,14 @@ bool row_make(struct row *row, struct table_def *def, const struct row_source *s
                                 "Or, for a row for each record, set: output.table.upsert = replace",
                                 def->name);
     }
-    if ((builder.finding == FIND_NOTHING || builder.finding == FIND_BY_BEFORE) &&
-        !row_builder_check_flat_without_key(&builder)) {
-        return false;
-    }
     if (builder.finding == FIND_NOTHING) {
-        return make_new_row(&builder);
+        return row_builder_check_flat_without_key(&builder) && make_new_row(&builder);
     }
     if (change->op == CHANGE_TRUNCATE) {
         return make_truncation(&builder);
     }
     if (builder.finding == FIND_BY_BEFORE) {
-        return make_without_key(&builder);
+        return row_builder_check_flat_without_key(&builder) && make_without_key(&builder);
     }
     if (!row_builder_check_key(&builder) ||
         !(change_writes_row(change) ? make_upsert(&builder) : make_deletion(&builder))) {
