@@ -467,7 +467,7 @@ def test_an_old_disk_a_backup_an_empty_ledger_and_a_damaged_one_are_moved_away(m
         file.seek((page - 1) * 4096)
         file.write(bytes(4096))
     machines.deliver(machine)
-    assert moved_away(machine) == 4 and "there: 4" in machine.log()
+    assert moved_away(machine) == 4 and "old ledgers: 4" in machine.log()
     machines.deliver(machine)
     assert moved_away(machine) == 4
     machines.assert_exact_on_a_new_machine()

@@ -233,7 +233,7 @@ def test_repair_leaves_a_column_with_an_excluded_path_or_a_converted_time(shop):
     shop.set(output__table__exclude="t.$.doc[*].card", output__table__types="made:unix-seconds")
     shop.write_a_batch()
     table = shop.ask("repair", "--yes", "--force", code=3)[f"{shop.name}.t"]
-    assert table["columns_not_compared"] == "doc (excluded), made (output.table.types converts it)"
+    assert table["columns_not_compared"] == "doc (partly excluded), made (output.table.types converts it)"
     assert shop.copy.rows("SELECT * FROM t") == [(1, "a", "[{}]", "1970-01-01T00:00:00Z")]
 
 
