@@ -43,6 +43,7 @@ static void ask_ids(struct topic_metadata *metadata)
 static void resource_name_configs(rd_kafka_ConfigResource_t *resource)
 {
     static const char *const NAMES[] = {"max.message.bytes",
+                                        "compression.type",
                                         "min.insync.replicas",
                                         "retention.ms",
                                         "cleanup.policy",
@@ -187,6 +188,8 @@ static void take_config(struct topic_info *info, const rd_kafka_ConfigEntry_t *e
     if (strcmp(name, "max.message.bytes") == 0) {
         info->max_message_bytes = strtoll(value, NULL, 10);
         info->own_max_message_bytes = is_own;
+    } else if (strcmp(name, "compression.type") == 0) {
+        info->keeps_codec = strcmp(value, "producer") == 0;
     } else if (strcmp(name, "min.insync.replicas") == 0) {
         info->min_in_sync = (int32_t)strtol(value, NULL, 10);
     } else if (strcmp(name, "retention.ms") == 0) {

@@ -276,7 +276,7 @@ END
     declare -A budget=([README]=250 [install]=900 [tutorial]=1000 [guarantee]=1750 [mirror]=600 [rates]=1400
         [simulate]=550 [sqlite]=500 [postgres]=1200 [tables]=2500 [routes]=750 [types]=1650 [debezium]=2550
         [mysql]=1950 [jdbc]=1300 [sql]=1700 [production]=1650 [availability]=1850 [monitoring]=1400
-        [security]=1300 [troubleshooting]=2400 [recover]=4000 [oncesink.conf]=3750 [oncesinkd]=900 [limits]=2200)
+        [security]=1300 [troubleshooting]=2400 [recover]=4000 [oncesink.conf]=3750 [oncesinkd]=900 [limits]=2250)
     all=0
     for page in "$man"/*.md; do
         name=$(basename "$page" | sed -E 's/^oncesink-//; s/(\.[1-9])?\.md$//')

@@ -94,6 +94,7 @@ struct delivery {
 
     struct producer *producer;       /* NULL until the first output; transactional: made at start */
     struct transaction *transaction; /* of the producer; NULL in idempotent mode */
+    bool refuses_large_requests;     /* a broker may have, so no later producer sends them */
     bool incarnation_used;           /* a transactional producer has used the one of this start */
     /* The active batch's plan, and the settlement before it, may not be on the disk yet: the
      * producer holds what it is given, or its transaction isn't committed, and no mark begins. */

@@ -100,6 +100,24 @@ static bool make_idempotent(struct delivery *delivery, struct err *err)
     return inherited_id_store(topics, id, err);
 }
 
+/* The brokers apply max.message.bytes to a request as it is sent, and don't compress it anew. */
+static bool outputs_keep_codec(const struct topics *topics)
+{
+    for (size_t i = 0; i < topics->outputs.count; i++) {
+        const char *topic = topics->outputs.items[i].topic;
+
+        if (i == 0 || strcmp(topic, topics->outputs.items[i - 1].topic) != 0) {
+            const struct topic_info *info =
+                topic_sides_find(&topics->metadata, SIDE_OUTPUTS, topic);
+
+            if (info == NULL || !info->keeps_codec) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
 bool delivery_producer_connect(struct delivery *delivery, struct err *err)
 {
     struct producer_owner owner = {
@@ -114,6 +132,8 @@ bool delivery_producer_connect(struct delivery *delivery, struct err *err)
     if (delivery->transaction == NULL && !make_idempotent(delivery, err)) {
         return false;
     }
+    producer_allow_large_requests(delivery->producer, !delivery->refuses_large_requests &&
+                                                          outputs_keep_codec(delivery->topics));
     producer_begin_batch(delivery->producer, &delivery->active->delivered, &owner);
     return true;
 }
@@ -179,6 +199,11 @@ void delivery_producer_purge(struct delivery *delivery)
 
     producer_purge(delivery->producer);
     added = producer_copy_suspects(delivery->producer, &count);
+    /* The request's size may be the only fault. Sending its records alone would take very long. */
+    if (count > 0 && producer_had_large_requests(delivery->producer)) {
+        delivery->refuses_large_requests = true;
+        count = 0;
+    }
     delivery->suspects =
         mem_grow(delivery->suspects, delivery->suspect_count + count, sizeof(*delivery->suspects));
     for (size_t i = 0; i < count; i++) {

@@ -242,6 +242,14 @@ static bool ends_ask_again(struct planner *planner, int64_t now_ms, int wait_ms,
 
 /* ---- asked ahead ---- */
 
+static void ahead_forget(struct planner *planner)
+{
+    list_offsets_free(planner->question);
+    planner->question = NULL;
+    free(planner->ahead.items);
+    planner->ahead = (struct ends){0};
+}
+
 void plan_ends_ask(struct planner *planner)
 {
     struct ends *ahead = &planner->ahead;
@@ -251,18 +259,23 @@ void plan_ends_ask(struct planner *planner)
         ends_will_do(planner, now_ms)) {
         return;
     }
-    topics_inputs_ask_ids(planner->topics);
+    topics_inputs_ask_ids_ahead(planner->topics);
     *ahead = ends_to_ask(planner, now_ms);
     planner->question = list_offsets_ask(planner->runtime->admin[SIDE_INPUTS],
                                          plan_ends_kind(planner), ahead->items, ahead->count);
 }
 
-static void ahead_forget(struct planner *planner)
+void plan_ends_renew(struct planner *planner)
 {
-    list_offsets_free(planner->question);
-    planner->question = NULL;
-    free(planner->ahead.items);
-    planner->ahead = (struct ends){0};
+    const int64_t age_ms = clock_now_ms(&planner->runtime->clock) - planner->ahead.asked_ms;
+    bool done = false;
+    struct err trouble;
+
+    if (planner->question != NULL && age_ms >= ENDS_AGE_MS / 2 &&
+        (!list_offsets_wait(planner->question, 0, &done, &trouble) || done)) {
+        ahead_forget(planner);
+    }
+    plan_ends_ask(planner);
 }
 
 /* True: the early question was answered for all partitions. Otherwise the caller asks again, and

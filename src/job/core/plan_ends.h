@@ -12,6 +12,9 @@ enum offset_kind plan_ends_kind(const struct planner *planner);
  * wait. A plan that comes 200 ms later asks again. */
 void plan_ends_ask(struct planner *planner);
 
+/* The same, but an answer that may be too old for the plan is asked for again. */
+void plan_ends_renew(struct planner *planner);
+
 /* Sets planner->ends, or finds that what stands there will do; asks for the topics' ids too. Waits
  * at most wait_ms; < 0: as long as a plan may. ERR_TEMPORARY: brokers are away, or a topic is. */
 MUST_CHECK bool plan_ends_learn(struct planner *planner, int64_t now_ms, int wait_ms,

@@ -25,7 +25,9 @@ enum {
     TURN_MS_MAX = 5000, /* readers wait so long for the records of a slow batch */
     TURN_MS_MIN = 250,
     TURNS_A_TIMEOUT = 4,
-    PARTITION_WINDOW_BYTES = 6 << 20, /* three full requests, with what is kept beside them */
+    PARTITION_WINDOW_BYTES = 6 << 20, /* some full requests, with what is kept beside them */
+    /* Before compression. Consumers inflate a record batch whole, so it should stay small. */
+    LARGE_REQUEST_BYTES = 4 << 20,
 };
 
 int64_t producer_turn_ms(const struct config *config)
@@ -69,6 +71,8 @@ bool producer_new(const struct producer_options *options, struct producer **prod
     producer->fd = -1;
     producer->outputs = options->outputs;
     producer->is_transactional = options->transactional;
+    producer->has_users_batch_size =
+        client_conf_value(options->config, client.purpose, "batch.size") != NULL;
     for (size_t i = 0; i < options->outputs->count; i++) {
         struct output *output = &options->outputs->items[i];
 
@@ -244,12 +248,24 @@ void producer_follow_factor(struct producer *producer, struct memory_factor *fac
     /* A partition has one request in flight, and the next ones wait. More would only wait, too. */
     const int64_t useful_bytes = (int64_t)producer->outputs->count * PARTITION_WINDOW_BYTES;
     const int64_t unit_bytes = producer->window_unit_bytes;
+    const int times = memory_factor_for(factor, MEMORY_FOR_SEND_WINDOW);
+    const bool is_large = producer->allows_large_requests && times > 1;
 
     factor->output_round_trip_us = rd_kafka_round_trip(producer->handle);
-    send_window_set_max(
-        &producer->window,
-        (uint64_t)clamp(useful_bytes, unit_bytes,
-                        unit_bytes * memory_factor_for(factor, MEMORY_FOR_SEND_WINDOW)));
+    send_window_set_max(&producer->window,
+                        (uint64_t)clamp(useful_bytes, unit_bytes, unit_bytes * times));
+    rd_kafka_uncompressed_size_set(producer->handle, is_large ? LARGE_REQUEST_BYTES : 0);
+    producer->had_large_requests |= is_large;
+}
+
+void producer_allow_large_requests(struct producer *producer, bool is_allowed)
+{
+    producer->allows_large_requests = is_allowed && !producer->has_users_batch_size;
+}
+
+bool producer_had_large_requests(const struct producer *producer)
+{
+    return producer->had_large_requests;
 }
 
 bool producer_is_slow(const struct producer *producer)

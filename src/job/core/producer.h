@@ -136,6 +136,11 @@ void producer_await_room(struct producer *producer, int timeout_ms);
 /* Tells `factor` the round trip to the outputs, and lets the send window follow it. */
 void producer_follow_factor(struct producer *producer, struct memory_factor *factor);
 
+/* Far from the brokers, a request may then exceed batch.size before its compression, unless the
+ * user has set batch.size. At first that is not allowed. */
+void producer_allow_large_requests(struct producer *producer, bool is_allowed);
+bool producer_had_large_requests(const struct producer *producer);
+
 /* The outputs have taken records slowly for some time: less than memory.max.bytes would allow. */
 bool producer_is_slow(const struct producer *producer);
 

@@ -38,6 +38,7 @@ struct producer {
     bool is_odd_lap;           /* a report tells its lap by that */
     bool holding;              /* producer_hold */
     bool is_transactional;
+    bool has_users_batch_size, allows_large_requests, had_large_requests;
     bool broken;
     bool by_content;    /* a refusal for content has broken it */
     struct err trouble; /* what has broken it */

@@ -169,10 +169,11 @@ void producer_count_delivered(struct producer *producer, size_t output, int64_t 
     /* R8, an output that lost records: the outputs know it now, and the job stores it and stops. */
     producer->unknown++;
     producer->broken = true;
-    err_set(
-        &producer->trouble, ERR_DECISION, 0,
-        "output '%s'[%d] has lost records: the broker stored the next record at offset %" PRId64,
-        to->topic, (int)to->partition, offset);
+    err_set(&producer->trouble, ERR_DECISION, 0,
+            "output '%s'[%d] has lost records: the partition's offsets have gone back, and the "
+            "broker stored the job's latest record at offset %" PRId64
+            ". The topic was truncated or recreated. For the fix, see oncesink-troubleshooting(7)",
+            to->topic, (int)to->partition, offset);
 }
 
 /* The usual outcome is the last: delivered. The first three leave the producer broken. */

@@ -39,9 +39,10 @@ enum source_trouble {
     SOURCE_TRUNCATED,   /* the leader's log isn't the one that was read before (unclean election) */
     SOURCE_OTHER_TOPIC, /* a broker has answered for another topic id than the definition's */
     /* job/guards/slow_fetch.h deals with these. */
-    SOURCE_DIVERGED, /* librdkafka says that the log is another one */
-    SOURCE_UNSURE,   /* it may be another one */
-    SOURCE_DAMAGED,  /* what comes next couldn't be decoded */
+    SOURCE_DIVERGED,  /* librdkafka says that the log is another one */
+    SOURCE_UNSURE,    /* it may be another one */
+    SOURCE_DAMAGED,   /* what comes next couldn't be decoded */
+    SOURCE_TOO_LARGE, /* … or would need more memory than the process has */
 };
 
 /* So many messages stay in the processor's cache from source_take until they are used. */

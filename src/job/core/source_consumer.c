@@ -55,6 +55,8 @@ bool source_consumer_add(struct source *source, struct err *err)
         return false;
     }
     rd_kafka_poll_set_consumer(consumer->client);
+    /* The kernel would kill the process before source_budget.c could name the record. */
+    rd_kafka_inflated_max_set(consumer->client, (size_t)mem_limit() / 2);
     consumer->to_unassign = rd_kafka_topic_partition_list_new(0);
     consumer->to_assign = rd_kafka_topic_partition_list_new(0);
     source->consumers[source->consumer_count++] = consumer;

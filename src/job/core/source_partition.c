@@ -284,7 +284,8 @@ static bool take_event(struct source_partition *partition, const rd_kafka_messag
         log_debug("input %s[%" PRId32 "]: %s", partition->topic, partition->partition, text);
         return true;
     }
-    partition->trouble = SOURCE_DAMAGED;
+    partition->trouble =
+        event->err == RD_KAFKA_RESP_ERR__CRIT_SYS_RESOURCE ? SOURCE_TOO_LARGE : SOURCE_DAMAGED;
     set_text(partition, mem_text(text));
     return true;
 }

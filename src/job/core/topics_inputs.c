@@ -170,11 +170,13 @@ static bool inputs_begin(struct topics *topics, struct new_inputs *added, enum o
     inputs_warn_of_group(topics, added);
     if (from == OFFSET_AT_TIME &&
         topics->runtime->config->start_ms > clock_wall_ms(&topics->runtime->clock)) {
-        log_warning("input.start is in the future. The job doesn't wait for that time: a new input "
-                    "begins at its present end, as with latest%s",
-                    topics->inputs.count > 0 ? ""
-                                             : ". If the date or the zone is wrong, correct it, "
-                                               "and run the command restart-from-beginning");
+        log_warning(
+            "input.start is in the future. The job doesn't wait for that time, but starts at the "
+            "current end offset of each new input partition, as with input.start = latest%s",
+            topics->inputs.count > 0
+                ? ""
+                : ". If the date or the time zone is wrong, correct input.start, and run the "
+                  "recovery tool's command restart-from-beginning");
     }
     if (topics->inputs.count > 0) {
         const char *where = from == OFFSET_LOG_START ? "they are read from their beginning"
@@ -368,6 +370,11 @@ static void inputs_ask_ids_older(struct topics *topics, int64_t age_ms)
 void topics_inputs_ask_ids(struct topics *topics)
 {
     inputs_ask_ids_older(topics, IDS_AGE_MS);
+}
+
+void topics_inputs_ask_ids_ahead(struct topics *topics)
+{
+    inputs_ask_ids_older(topics, IDS_AGE_MS / 2);
 }
 
 void topics_inputs_ask_ids_again(struct topics *topics)

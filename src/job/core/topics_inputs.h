@@ -50,6 +50,9 @@ MUST_CHECK bool topics_inputs_learn_ids(struct topics *topics, struct err *err);
 void topics_inputs_ask_ids(struct topics *topics);
 MUST_CHECK bool topics_inputs_recheck_ids(struct topics *topics, struct err *err);
 
+/* The first half, for a plan that comes soon: the ids should still be new enough then. */
+void topics_inputs_ask_ids_ahead(struct topics *topics);
+
 /* The first half again, however young the ids are. */
 void topics_inputs_ask_ids_again(struct topics *topics);
 

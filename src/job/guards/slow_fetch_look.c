@@ -4,6 +4,7 @@
 
 #include "base/clock.h"
 #include "base/log.h"
+#include "base/mem.h"
 #include "job/guards/slow_fetch_probe.h"
 
 #include <inttypes.h>
@@ -44,10 +45,11 @@ static bool fetch_damaged(struct source *source, struct source_partition *partit
 {
     if (++partition->slow.damaged > DAMAGED_MAX) {
         err_set(err, ERR_DECISION, 0,
-                "%s[%" PRId32 "]: what comes from offset %" PRId64
-                " on can't be read: %s. Restore the partition from a replica. Otherwise delete up "
-                "to and including the damaged records, once all consumers have reached them, and "
-                "run the command accept-loss",
+                "%s[%" PRId32 "]: the records starting at offset %" PRId64
+                " can't be read: %s. Restore the partition from a replica. If you can't, wait "
+                "until all consumers have reached the damaged records. Then delete the partition's "
+                "records up to and including the last damaged record (kafka-delete-records.sh), "
+                "and run oncesink-recover's command accept-loss",
                 partition->topic, partition->partition, partition->next, partition->text);
         return err_about(err, partition->topic);
     }
@@ -101,6 +103,12 @@ static bool look_at_trouble(struct source *source, struct source_partition *part
         return true;
     case SOURCE_DAMAGED:
         return fetch_damaged(source, partition, err);
+    case SOURCE_TOO_LARGE:
+        return err_set(err, ERR_SETTINGS, 0,
+                       "cannot read %s[%" PRId32 "]: %s. The limit is half of the %" PRId64
+                       " MiB that this process may use. Nothing is lost: raise the memory limit "
+                       "of the container or service",
+                       partition->topic, partition->partition, partition->text, mem_limit() >> 20);
     case SOURCE_UNSURE:
         return ask_leader(source, partition, err);
     case SOURCE_DIVERGED:
@@ -173,8 +181,8 @@ static bool probe(struct source *source, struct source_reading *reading, struct 
          * restarted only after 2, 4, 8, … hits. */
         return true;
     }
-    log_warning("input %s[%" PRId32 "]: nothing came from offset %" PRId64
-                " on although the partition has more records; fetching again",
+    log_warning("input %s[%" PRId32 "]: nothing came from the brokers for offset %" PRId64
+                " or later offsets, although the partition has more records; fetching again",
                 partition->topic, partition->partition, partition->seen);
     return fetch_again(source, partition, err);
 }

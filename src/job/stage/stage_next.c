@@ -170,5 +170,5 @@ void stage_begin_next(struct job *job)
     plan_adopt(&job->planner, plan);
     job->staging = staging_new(job);
     job->staging->is_read_ahead = true;
-    plan_ends_ask(&job->planner); /* for the batch after this one */
+    plan_ends_renew(&job->planner); /* for the batch after this one */
 }

@@ -200,6 +200,30 @@ def test_a_record_that_may_exceed_the_control_group_is_named_with_a_limit_that_h
     assert database.rows("SELECT id, length(text) FROM t ORDER BY 1") == [(0, 10), (1, 40 * MIB), (2, 10)]
 
 
+@pytest.mark.parametrize("codec, records", [("zstd-java", lambda: numbered(1, 200 * MIB)),
+                                            ("snappy", lambda: numbered(2000, 100_000))], ids=["record", "snappy"])
+def test_what_unpacks_to_more_than_the_control_group_stops_the_job_before_the_kernel_does(new_job, topics, codec, records):
+    job = large_job(new_job, "idempotent", 16 * MIB, partitions=1, **{"max.message.bytes": 16 * MIB})
+    records = records()
+    send(topics.bootstrap, *job.inputs, codec, records)
+    with MemoryLimit(128 * MIB) as limit:
+        job.service.start("--until-end", ready=False, under=limit.under)
+        assert job.service.wait(RUN_S_MAX) == 78, job.service.log_tail()
+    assert re.search(rf"-in\[0\]: .* 0 to {len(records) - 1} needs (200|190) MiB.* half of the 128 MiB", job.service.log_tail())
+    relay_within(job, 1024 * MIB)
+    assert sum(job.output_ends().values()) == len(records)
+    drop_topics(job)
+
+
+def test_an_aborted_record_that_exceeds_the_control_group_is_passed(new_job, topics):
+    job = large_job(new_job, "idempotent", 16 * MIB, partitions=1)
+    send(topics.bootstrap, *job.inputs, "zstd-java", numbered(1, 200 * MIB), commit=False)
+    job.feed(10)
+    relay_within(job, 16 * MIB)
+    assert sum(job.output_ends().values()) == 10
+    drop_topics(job)
+
+
 @pytest.mark.parametrize("mode", ["idempotent", "transactional"])
 def test_a_record_that_is_larger_than_all_the_memory_passes_alone(new_job, mode):
     """Then it is what bounds the memory: it comes in an answer, another one is on its way, and one is sent."""

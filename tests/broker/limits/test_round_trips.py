@@ -3,8 +3,8 @@
 import pytest
 
 from job import MODES
-from proxy import Api, delay, let_pass
-from wire import produced
+from proxy import Api, answer, cut_after, delay, let_pass
+from wire import Error, produced, refusal
 
 PARTITIONS = 60
 BATCHES_MAX = 30
@@ -92,6 +92,40 @@ def test_a_distant_backlog_gets_larger_fetches_unless_the_user_has_set_a_limit(f
     largest = max(len(each.answer or b"") for each in fetches.hits)
     assert largest < 520 * KIB if limit else largest > 1000 * KIB
     job.assert_exactly_once(60_000)
+
+
+def is_large(request):
+    return produced(request)["count"] > 1500
+
+
+@pytest.mark.parametrize("mode, stored_as", [*[(mode, "producer") for mode in MODES], ("idempotent", "uncompressed")])
+def test_requests_to_a_distant_output_grow_as_far_as_it_accepts_them(new_job, peer, proxied, mode, stored_as):
+    """Also when a large request is sent again, and when the records stop compressing."""
+    kafka, proxy = proxied
+    proxy.round_trip_s = 0.05
+    job = new_job(at=peer.at(kafka.bootstrap), inputs={"in": 1}, outputs={"out": 1},
+                  configs={"out": {"compression.type": stored_as}},
+                  settings={"bootstrap.servers": kafka.proxied_bootstrap, **MODES[mode]})
+    job.feed(40_000, size=1000, style="flat", codec="lz4")
+    job.feed(5000, first=40_000, size=1000, style="plain")
+    lost = proxy.add(cut_after(), api=Api.PRODUCE, client=job.name, when=is_large)
+    others = proxy.add(let_pass(), api=Api.PRODUCE, client=job.name, times=None)
+    assert job.service.run("--until-end") == 0, job.service.log_tail()
+    assert bool(lost.hits) == (stored_as == "producer")
+    assert all(produced(request) in map(produced, others.hits) for request in lost.hits)
+    assert "too large" not in job.service.log_tail().lower()
+    job.assert_exactly_once(45_000)
+
+
+@pytest.mark.parametrize("mode", MODES)
+def test_a_large_request_that_is_refused_is_sent_again_in_the_usual_size(far_job, proxied, mode):
+    job = far_job(1, MODES[mode])
+    job.feed(40_000, size=1000, style="flat", codec="lz4")
+    refused = proxied[1].add(answer(lambda request: refusal(request, Error.MESSAGE_TOO_LARGE)), api=Api.PRODUCE,
+                             client=job.name, times=None, when=is_large)
+    assert job.service.run("--until-end") == 0, job.service.log_tail()
+    assert len(refused.hits) == 1 and len(proxied[1].seen(api=Api.PRODUCE)) < 200
+    job.assert_exactly_once(40_000)
 
 
 def test_fetches_stay_below_the_users_limit_for_a_response(new_job):
