@@ -67,7 +67,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
       - name: oncesinkd
-        image: registry.example.com/oncesink:0.8
+        image: registry.example.com/oncesink:0.9
         args: [/etc/oncesink/job/job.conf]
         terminationMessagePolicy: FallbackToLogsOnError
         ports:

@@ -16,7 +16,7 @@ spec:
     seccompProfile: {type: RuntimeDefault}
   containers:
   - name: recover
-    image: registry.example.com/oncesink:0.8
+    image: registry.example.com/oncesink:0.9
     command: [sleep, infinity]
     workingDir: /var/lib/oncesink
     resources:

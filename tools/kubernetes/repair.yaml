@@ -23,7 +23,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
       - name: repair
-        image: registry.example.com/oncesink:0.8
+        image: registry.example.com/oncesink:0.9
         command: [oncesink-recover, repair, --watch, --yes, /etc/oncesink/job/job.conf]
         terminationMessagePolicy: FallbackToLogsOnError
         workingDir: /tmp
