@@ -303,14 +303,18 @@ static bool rows_check_all(struct rows_check *it, struct err *err)
     fprintf(check->out, "# not checked: constraints, triggers, %solder records\n",
             check->config->table.version != NULL ? "output.table.version, " : "");
     if (check->faults.count > 0) {
-        return err_set(err, ERR_DECISION, 0,
-                       "the job would not have written the same rows: see the lines marked with !");
+        return err_set(
+            err, ERR_DECISION, 0,
+            "the job would not write the same rows as the old sink (the connector that the job "
+            "replaces) has written. The lines marked with ! show what differs or must be fixed");
     }
     if (it->equal == 0) {
-        return err_set(err, ERR_DECISION, 0,
-                       "no row was checked. The check needs records from before input.start. The "
-                       "role must be allowed to read their rows, and no later record may have "
-                       "changed those rows. If all rows keep changing, stop the old sink first");
+        return err_set(
+            err, ERR_DECISION, 0,
+            "no row was checked. The check needs records from before input.start, whose rows the "
+            "old sink has already written. Make sure that these records exist, and that the job's "
+            "PostgreSQL role may SELECT their rows. A row can't be checked while new records "
+            "change it: if all rows keep changing, stop the old sink first");
     }
     if (unchecked > 0) {
         fprintf(check->out,

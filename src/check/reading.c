@@ -95,7 +95,9 @@ static bool reading_take(void *arg, size_t range, const rd_kafka_message_t *mess
     }
     if (clock_monotonic_ms() > reading->deadline_ms) {
         return err_set(err, ERR_TEMPORARY, 0,
-                       "'%s' wasn't read within %d s. If the old sink lags, let it catch up",
+                       "the check could not read the records that it needs from the topic '%s' "
+                       "within %d s. Run the check again. If the job replaces a sink that has a "
+                       "large lag, first let that sink catch up",
                        reading->listed[range].topic, READ_MS / 1000);
     }
     reading->has_bad_record = !batch_load_message(&reading->loader, range, message, err);

@@ -162,8 +162,8 @@ static void warn_of_fields(struct trial *trial, const struct record_line *line)
     if (line->unknown[0] != '\0' && !trial->is_warned) {
         trial->is_warned = true;
         log_warning("standard input, line %" PRId64
-                    ": left out, as a record has no such field: %s. A record has topic, partition, "
-                    "offset, ts (its time in ms), headers, key and payload",
+                    ": these unknown fields are ignored: %s. The known fields of a record are "
+                    "topic, partition, offset, ts (the timestamp in ms), headers, key and payload",
                     trial->line_number, line->unknown);
     }
 }

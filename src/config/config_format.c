@@ -133,8 +133,9 @@ bool config_format_check(const struct config *config, struct err *err)
                        "http://localhost:8081");
     }
     if (!is_asked && config->registry.url != NULL) {
-        log_warning("%s: schema.registry.url isn't used, since no format is registry. Shall it be "
-                    "value.format = registry?",
+        log_warning("%s: schema.registry.url isn't used, because no format setting has the value "
+                    "'registry'. If the records' values were written with the schema registry, set "
+                    "value.format = registry. Otherwise remove schema.registry.url",
                     config_row_origin(config, "schema.registry.url"));
     }
     return check_url(config, err);

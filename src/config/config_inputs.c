@@ -26,8 +26,8 @@ bool config_inputs_check_pattern(const char *pattern, struct err *err)
                        why);
     }
     return err_set(err, ERR_SETTINGS, 0,
-                   "'%s' isn't a regular expression: %s. (A comma ends it, and begins the next "
-                   "topic)",
+                   "'%s' isn't a regular expression: %s. Note that a comma separates the entries "
+                   "of this list, so a regular expression can't contain a comma",
                    TEXT_SHOWN(pattern), why);
 }
 
@@ -208,9 +208,10 @@ bool config_inputs_check_output(const struct config *config, const char *topic, 
     }
     return !config->group_share || !is_read ||
            err_set(err, ERR_DECISION, 0,
-                   "'%s' is an output of the job, and input.topics matches it: other processes of "
-                   "the job would read what this one writes. Add it to input.topics.exclude for "
-                   "all processes",
+                   "'%s' is an output of the job, but input.topics matches that topic too, so the "
+                   "job's other processes would read the job's own output. Add the topic to "
+                   "input.topics.exclude, or change input.topics. Make this change for all "
+                   "processes of the job",
                    topic);
 }
 

@@ -77,10 +77,11 @@ static bool match_count_groups(const char *match, size_t *count_out, struct err 
 
     for (const char *at = match; *at != '\0'; at++) {
         if (strchr("(*+?}", at[0]) != NULL && strspn(at + 1, "?+") > 0) {
-            return err_set(err, ERR_SETTINGS, 0,
-                           "POSIX has no '%.2s': write plain groups, and [^.]* for a part without "
-                           "a dot",
-                           at);
+            return err_set(
+                err, ERR_SETTINGS, 0,
+                "'%.2s' isn't supported in a POSIX regular expression. Write a group as (abc), not "
+                "as (?:abc). To match the text up to the next dot, write [^.]* instead of .*?",
+                at);
         }
     }
 

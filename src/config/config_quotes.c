@@ -70,8 +70,9 @@ static bool quotes_warn_of_list(const struct config_row *row, const struct confi
     if (!is_list || (strstr(given->value, " #") == NULL && strstr(given->value, "# ") == NULL)) {
         return false;
     }
-    log_warning("%s: %s has a '#', which belongs to the value, so the name before the '#' matches "
-                "nothing. Give the comment a line of its own",
+    log_warning("%s: %s has a '#' in its value. A comment can't follow a value: the '#' becomes "
+                "part of the name before it, and that name then matches nothing. Move the comment "
+                "to a line of its own",
                 given->origin, row->name);
     return true;
 }

@@ -136,8 +136,8 @@ void config_renew(struct config *config, struct config *fresh, bool *login_out)
     if (!*login_out && getenv("CREDENTIALS_DIRECTORY") != NULL &&
         (config_client_value(config, "sasl.password") != NULL ||
          config->database_password != NULL || config->registry.user_info != NULL)) {
-        log_notice("a password that systemd gives to the service is read at its start: restart the "
-                   "service for a new one");
+        log_notice("a password that systemd gives to the service is read only when the service "
+                   "starts. If you have changed that password, restart the service");
     }
 }
 
@@ -204,7 +204,9 @@ static bool renew_row_secret(struct config *config, const char *name)
     }
     free(given->value);
     given->value = value;
-    log_notice("%s has changed in its file: the job logs in with the new one", name);
+    log_notice("%s has changed in the file that this setting refers to: the job logs in with the "
+               "new value",
+               name);
     return true;
 }
 
@@ -219,7 +221,8 @@ static bool renew_client_secret(struct config *config, struct config_kafka *sett
 
         setting->value = value;
         value = old;
-        log_notice("%s has changed in its file: the job logs in with the new one",
+        log_notice("%s has changed in the file that this setting refers to: the job logs in with "
+                   "the new value",
                    setting->written);
     }
     free(value);

@@ -125,8 +125,9 @@ bool config_topics_check(const struct config *config, struct err *err)
     if (sound && config->provenance == PROVENANCE_NONE &&
         config->delivery != DELIVERY_TRANSACTIONAL) {
         sound = err_set(err, ERR_SETTINGS, 0,
-                        "%s: output.provenance=none is for delivery.mode=transactional only, where "
-                        "Kafka's transactions show what was delivered; use headers",
+                        "%s: output.provenance=none is for delivery.mode=transactional only. "
+                        "Without transactions, the job must be able to recognise its own output "
+                        "records after a crash. Set output.provenance=headers",
                         config_row_origin(config, "output.provenance"));
     }
     sound = sound && check_positions(config, err);

@@ -530,10 +530,12 @@ bool json_schema_check(struct json_schema *schema, const char *json, size_t size
     verdict = check_part(&check, yyjson_doc_get_root(check.file->doc), yyjson_doc_get_root(doc));
     yyjson_doc_free(doc);
     if (check.is_past_limit) {
-        return err_set(err, ERR_CONTENT, 0,
-                       "the schema is too deep or too wide to check it: the limits are %d parts "
-                       "inside each other, and %d parts for each value",
-                       PARTS_DEPTH_MAX, STEPS_A_VALUE);
+        return err_set(
+            err, ERR_CONTENT, 0,
+            "the schema is too deep or too complex to validate this record. Oncesink's limits are "
+            "%d nested subschemas, and about %d validation steps for each JSON value. Simplify the "
+            "JSON Schema, and make sure that no $ref leads to an endless loop",
+            PARTS_DEPTH_MAX, STEPS_A_VALUE);
     }
     if (verdict == REFUSED) {
         return json_trail_tell(&check.trail, err);
@@ -543,7 +545,8 @@ bool json_schema_check(struct json_schema *schema, const char *json, size_t size
     }
     return verdict == FITS ||
            err_set(err, ERR_CONTENT, 0,
-                   "the schema has a \"%s\" that Oncesink can't check. Check that in the SQL, and "
-                   "register the schema without it",
+                   "the schema has a \"%s\" that Oncesink can't check, so the job can't validate "
+                   "the record. Register a version of the JSON Schema without that keyword, and "
+                   "let your SQL check the keyword's rule instead",
                    check.unchecked);
 }

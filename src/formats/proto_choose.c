@@ -101,11 +101,12 @@ const struct proto_message *proto_choose(const struct proto *proto, const char *
     }
     message = choice_rival(&choice, proto->file);
     if (message != NULL) {
-        (void)err_set(err, ERR_CONTENT, 0,
-                      "may be a %s, like the input records, but would be written as the schema's "
-                      "first message, a %s; name the message type, for example with "
-                      "json_set(value, '$.\"@type\"', '%s')",
-                      message->name, choice.first->name, message->name);
+        (void)err_set(
+            err, ERR_CONTENT, 0,
+            "the Protobuf message type is ambiguous. The JSON fits %s, which is the type of input "
+            "records, but by default the job writes the schema's first message type, %s. Name the "
+            "type in your SQL, for example with json_set(value, '$.\"@type\"', '%s')",
+            message->name, choice.first->name, message->name);
         return NULL;
     }
     return choice.first;

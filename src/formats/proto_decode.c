@@ -73,8 +73,9 @@ static bool check_width(const struct decoder *decoder, const struct proto_messag
     }
     return !is_cut ||
            err_set(decoder->err, ERR_CONTENT, 0,
-                   "the field '%s' of %s has a wider integer than its type: give the field the "
-                   "producer's type in the schema, such as %s",
+                   "the field '%s' of %s has a number that is out of range for the field's type in "
+                   "the job's schema. In that schema, give the field the type that the producer "
+                   "uses, such as %s",
                    field->name, message->name, field->type == PROTO_SINT32 ? "sint64" : "int64");
 }
 
@@ -350,8 +351,9 @@ static bool find_fields(struct decoder *decoder, const struct proto_message *mes
                  (slot->several && !field->repeated)) &&
                 !(decoder->options & DECODED_MERGES)) {
                 return err_set(decoder->err, ERR_CONTENT, 0,
-                               "the field '%s' of %s has a further value, where only one is "
-                               "allowed: in the schema, %s",
+                               "the field '%s' of %s occurs more than once in the record, or "
+                               "together with another field of the same oneof. The job's schema "
+                               "doesn't allow that. Change the field in the schema: %s",
                                field->name, message->name,
                                slot->several ? "make it repeated" : "take it out of its oneof");
             }
@@ -363,7 +365,7 @@ static bool find_fields(struct decoder *decoder, const struct proto_message *mes
         if (!proto_take_contents(&in, &slot->last)) {
             if (wire == PROTO_GROUP_BEGIN && slot->last.bits > PROTO_DEPTH_MAX) {
                 return err_set(decoder->err, ERR_CONTENT, 0,
-                               "more than %d groups are in each other, in a %s", PROTO_DEPTH_MAX,
+                               "more than %d groups are nested, in a %s", PROTO_DEPTH_MAX,
                                message->name);
             }
             return proto_refuse_bytes(message, decoder->err);
@@ -533,7 +535,8 @@ static bool put_message(struct decoder *decoder, const struct proto_message *mes
 
     if (depth > PROTO_DEPTH_MAX) {
         return err_set(decoder->err, ERR_CONTENT, 0,
-                       "more than %d messages are in each other, the last one a %s",
+                       "Protobuf messages are nested deeper than the limit of %d levels; the "
+                       "message that is too deep has the type %s",
                        PROTO_DEPTH_MAX, message->name);
     }
     switch (message->form) {

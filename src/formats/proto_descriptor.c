@@ -264,8 +264,8 @@ static bool add_message(const struct descriptor *in, struct proto_message *paren
         return damaged(in, "a message without a name");
     }
     if (depth > PROTO_DEPTH_MAX) {
-        return err_set(in->err, ERR_SETTINGS, 0, "%s: more than %d messages in each other",
-                       in->file, PROTO_DEPTH_MAX);
+        return err_set(in->err, ERR_SETTINGS, 0, "%s: more than %d messages are nested", in->file,
+                       PROTO_DEPTH_MAX);
     }
     message = proto_add_message(in->proto, parent, name.at, true);
     if (!proto_check_size(in->proto, in->err) ||

@@ -447,7 +447,7 @@ static bool put_message(struct encoder *encoder, const struct proto_field *field
     const struct proto_message *message = field->message;
 
     if (depth > PROTO_DEPTH_MAX) {
-        return err_set(encoder->err, ERR_CONTENT, 0, "more than %d objects are in each other",
+        return err_set(encoder->err, ERR_CONTENT, 0, "more than %d objects are nested",
                        PROTO_DEPTH_MAX);
     }
     switch (message->form) {

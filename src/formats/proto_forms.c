@@ -161,7 +161,8 @@ static bool put_decimal(const struct proto_message *message, struct proto_bytes 
 
     if (number.bits > AVRO_DECIMAL_BYTES || scale > DECIMAL_DIGITS || scale < -DECIMAL_DIGITS) {
         return err_set(err, ERR_CONTENT, 0,
-                       "a %s is past the limit of %d digits, or of a scale from -%d to %d",
+                       "a value of the type %s is out of range: a decimal may have at most %d "
+                       "digits, and its scale must be between -%d and %d",
                        message->name, DECIMAL_DIGITS, DECIMAL_DIGITS, DECIMAL_DIGITS);
     }
     avro_put_decimal(json, number.contents, number.bits, scale < 0 ? 0 : (uint32_t)scale);

@@ -317,8 +317,9 @@ static bool make_tables(struct proto *proto, struct proto_message *message, stru
         if (!proto_numbers_add(&message->by_number, field->number, i) ||
             !proto_names_add(&message->by_name, field->name, i)) {
             return err_set(err, ERR_SETTINGS, 0,
-                           "another field of %s has the number or the name of '%s'", message->name,
-                           field->name);
+                           "two fields of %s have the same number or the same name; one of these "
+                           "fields is '%s'. Correct the schema",
+                           message->name, field->name);
         }
     }
     qsort_r(message->order, message->count, sizeof(*message->order), compare_numbers,

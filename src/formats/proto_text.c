@@ -247,7 +247,7 @@ static bool read_body(struct proto_tokens *tokens, struct proto_message *message
     bool ok = proto_expect(tokens, "{");
 
     if (ok && depth > PROTO_DEPTH_MAX) {
-        return err_set(tokens->err, ERR_SETTINGS, 0, "%s:%u: more than %d messages in each other",
+        return err_set(tokens->err, ERR_SETTINGS, 0, "%s:%u: more than %d messages are nested",
                        tokens->file, tokens->line, PROTO_DEPTH_MAX);
     }
     while (ok && !proto_is(tokens, "}")) {

@@ -254,8 +254,8 @@ bool first_records_find_time(const struct time_search *search, struct listed_off
             items[i].is_end && info != NULL && info->compacted && from[i] < items[i].offset;
 
         if (is_doubtful && !is_told) {
-            log_notice("'%s' is compacted, so brokers may miss a time when they look up its "
-                       "offset: the job reads the topic's records to find the offset",
+            log_notice("'%s' is compacted, so the brokers' search for an offset by timestamp may "
+                       "miss records. The job reads the topic's records to find the offset itself",
                        items[i].topic);
             is_told = true;
         }

@@ -152,9 +152,9 @@ static bool mark_judge(struct group_offsets *writer, struct err *err)
              strcmp(they->incarnation, we->incarnation) != 0)) {
             return err_set(
                 err, ERR_DECISION, 0,
-                "group '%s' at %s[%" PRId32
-                "] has an offset committed by ledger %.12s, start %s, batch %" PRId64
-                "; this process has ledger %.12s, start %s: %s%s",
+                "group '%s' has an offset for %s[%" PRId32
+                "] that another process has committed (ledger id %.12s, start id %s, batch %" PRId64
+                "). This process has ledger id %.12s and start id %s. So %s%s",
                 writer->group, old->topic, old->partition, they->uuid, they->incarnation,
                 they->batch, we->uuid, we->incarnation,
                 strcmp(they->uuid, we->uuid) != 0
@@ -165,9 +165,9 @@ static bool mark_judge(struct group_offsets *writer, struct err *err)
         if (they->batch > we->batch) {
             return err_set(err, ERR_DECISION, 0,
                            "group '%s' at %s[%" PRId32 "] has the offsets of batch %" PRId64
-                           ", but the ledger ends at batch %" PRId64
-                           ": this ledger is older than the group; start with the newest ledger, "
-                           "or bring this one up to date: %s",
+                           ", but the job's ledger ends at batch %" PRId64
+                           ", so the ledger is out of date. If you have a newer ledger file, start "
+                           "the job with that file. Otherwise bring the ledger up to date: %s",
                            writer->group, old->topic, old->partition, they->batch, we->batch,
                            advice_command("reconcile").text);
         }

@@ -415,7 +415,8 @@ static bool check_fenced(struct membership *membership, bool *lost_out, struct e
                        membership->group);
         } else if (membership->fenced_ms == 0 ||
                    now_ms - membership->fenced_ms >= FENCED_AGAIN_MS) {
-            log_notice("somebody has taken this process' place in the group '%s': joining again",
+            log_notice("this process was fenced in the consumer group '%s', because another join "
+                       "request used the same group.instance.id; joining again",
                        membership->group);
             membership->fenced_ms = now_ms;
         } else {

@@ -145,10 +145,11 @@ bool start_group_is_ahead(rd_kafka_t *admin, const struct config *config,
         if (is_ahead) {
             err_set(
                 why, ERR_DECISION, 0,
-                "input.start counts only at the job's first start. Group '%s' is at offset %" PRId64
-                " of '%s'[%" PRId32 "] now, and the job at %" PRId64
-                ": both read the records between these offsets. Stop that group's consumers or the "
-                "job, and look for duplicates",
+                "input.start applies only to the job's first start, so the job doesn't follow "
+                "group '%s'. That group is at offset %" PRId64 " of '%s'[%" PRId32
+                "] now, and the job at %" PRId64
+                ". The group's consumers and the job both read the records between these offsets. "
+                "Stop either the consumers or the job, and check the output for duplicates",
                 config->start_group, items[i].offset, items[i].topic, items[i].partition,
                 next[i].offset);
         }

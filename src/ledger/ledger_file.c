@@ -269,13 +269,14 @@ static bool restore_check(const struct ledger_restore *restore, const struct led
     const bool ok = ledger_file_look(restore->made, head->job, false, &made, err);
 
     file_delete(restore->made, 1);
-    return ok &&
-           ((made.state == LOCAL_SOUND && strcmp(made.uuid, head->uuid) == 0 &&
-             strcmp(made.timeline.id, head->timeline.id) == 0 &&
-             made.timeline.commits == head->timeline.commits) ||
-            err_set(
-                err, ERR_LEDGER, 0,
-                "the pages in ledger.topic don't match the ledger version that the topic names"));
+    return ok && ((made.state == LOCAL_SOUND && strcmp(made.uuid, head->uuid) == 0 &&
+                   strcmp(made.timeline.id, head->timeline.id) == 0 &&
+                   made.timeline.commits == head->timeline.commits) ||
+                  err_set(err, ERR_LEDGER, 0,
+                          "the ledger that was restored from ledger.topic differs from the version "
+                          "that the topic should hold, so it can't be used. Start the job on the "
+                          "machine that ran it last. If that disk is lost, set ledger.topic to a "
+                          "new name, and see oncesink-recover(8), 'A lost or damaged ledger'"));
 }
 
 static bool restore_make_room(const struct ledger_restore *restore, struct err *err)
@@ -290,8 +291,9 @@ static bool restore_make_room(const struct ledger_restore *restore, struct err *
     folder = file_beside(restore->path, AWAY_PREFIX "XXXXXX");
     ok = file_move_into(restore->path, folder, err);
     if (ok) {
-        log_warning("ledger %s is stale or damaged, and is now in %s. Number of such folders with "
-                    "old ledgers: %d; delete them when nobody needs them",
+        log_warning("ledger %s is stale or damaged, so the job has moved the file to the folder "
+                    "%s, and replaces it with the ledger from ledger.topic. Folders with old "
+                    "ledgers: %d. Delete these folders when you no longer need the old ledgers",
                     restore->path, folder, file_count_away(restore->folder));
     }
     free(folder);

@@ -76,8 +76,9 @@ bool ledger_begin_if_free(struct ledger *ledger, struct err *err)
     bool ok;
 
     if (ledger->pages != NULL && ledger->syncing) {
-        return err_set(err, ERR_LEDGER_BUSY, 0,
-                       "the last commit is still being copied to ledger.topic");
+        return err_set(
+            err, ERR_LEDGER_BUSY, 0,
+            "the last commit is still being written to the ledger's Kafka topic (ledger.topic)");
     }
     ledger->never_waits = true;
     ok = ledger_begin_unsynced(ledger, err);

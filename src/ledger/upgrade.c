@@ -196,12 +196,12 @@ bool upgrade_job_row(const char *item, const struct strlist *tables, char **form
     } else if (yyjson_obj_get(root, "began") == NULL) { /* 0.3 */
         *forms_out = upgrade_list_forms(tables, true);
     } else {
-        ok = err_set(err, ERR_DECISION, 0,
-                     "Release 0.4 has written the job's last batch, and hasn't recorded whether "
-                     "release 0.3 began to fill the tables. The job assumes that 0.3 didn't. If "
-                     "0.3 did, time or decimal keys in a text column are now converted, and no "
-                     "longer match their rows: then restore a backup of the ledger and run the "
-                     "command reconcile, or fill the tables again.");
+        ok = err_set(
+            err, ERR_DECISION, 0,
+            "The job can't determine whether Oncesink 0.3 began to fill its tables, and assumes "
+            "that 0.3 didn't. If 0.3 never ran this job, do nothing. Otherwise keys that are times "
+            "or decimals in a text column will no longer match their rows: restore a backup of the "
+            "ledger and run the command reconcile, or empty the tables and fill them again.");
     }
     strlist_deinit(&listed);
     yyjson_doc_free(doc);

@@ -240,8 +240,10 @@ bool postgres_aside_delete_wanted(struct postgres *postgres, const char *job, co
     ok = postgres_job_run(postgres, "DELETE FROM oncesink_set_aside", job, strbuf_text(&rest), err);
     buffer_deinit(&rest);
     if (ok && (size_t)postgres_row_count(postgres) != count) {
-        return err_set(err, ERR_TEMPORARY, 0,
-                       "entries of oncesink_set_aside have changed while they were retried");
+        return err_set(
+            err, ERR_TEMPORARY, 0,
+            "entries of the table oncesink_set_aside were changed or deleted by another session "
+            "while the job was retrying their records, so the job doesn't commit this retry");
     }
     return ok;
 }

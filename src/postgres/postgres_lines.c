@@ -147,7 +147,9 @@ static bool writer_find_columns(struct postgres_writer *writer, struct err *err)
     }
     writer->method = has_key ? writer_choose_for_key(writer) : WRITE_APPEND;
     return has_column ||
-           err_set(err, ERR_SETTINGS, 0, "the table %s has none of the rows' columns, such as %s",
+           err_set(err, ERR_SETTINGS, 0,
+                   "the table %s has none of the columns that the job must write, such as %s. "
+                   "Check whether the table was altered or replaced, and add the missing columns",
                    writer->def->name, rows->columns[0]);
 }
 

@@ -239,9 +239,10 @@ static bool writer_explain_refusal(const struct postgres_writer *writer, struct 
                 cause[0] == REFUSAL_DELETE ? "delete" : "truncate");
     } else if (cause[0] == REFUSAL_OTHER_JOB && writer->from->other_job != NULL) {
         err_set(err, ERR_CONTENT, 0,
-                "PostgreSQL: truncate: the job '%s' fills the table from another topic, and "
-                "without a column kafka_topic this job can't delete only its own rows. See "
-                "oncesink-debezium(7), Several sources in one table",
+                "PostgreSQL: truncate: this job refuses the truncate event, because the job '%s' "
+                "fills the table from another topic. Without a column kafka_topic, this job can't "
+                "determine which rows are its own. Delete this source's rows yourself, and then "
+                "skip the event: see oncesink-debezium(7), Several sources in one table",
                 writer->from->other_job);
     } else if (cause[0] == REFUSAL_NO_EQUAL) {
         err_set(err, ERR_CONTENT, 0, "PostgreSQL: " ROW_NO_EQUAL);

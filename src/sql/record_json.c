@@ -230,8 +230,9 @@ static bool read_object(struct record_json *json, const char *object, struct byt
 
     if (fields[VALUE].size == 0) {
         return err_set(err, ERR_FAILED, 0,
-                       "has no `payload` (null stands for a tombstone). If the lines are the "
-                       "records' values, jq -c '{payload: .}' makes records of them");
+                       "the JSON object has no `payload`, the field for the record's value. For a "
+                       "tombstone, set `payload` to null. If each line is only a record's value, "
+                       "first pipe the lines through: jq -c '{payload: .}'");
     }
     /* Connect writes values with their schema, which is an object or null. The job gets such a
      * value whole. */

@@ -23,7 +23,7 @@ setup() {
 END
     echo '    log_warning("a rare message with its own fix");' >>src/ledger/ledger_open.c
     sed -i 's/the ledger is stale/the ledger is dusty/' src/man/oncesink-troubleshooting.7.md
-    sed -i 's/since it would lose/since it would mislay/' src/man/oncesink-recover.8.md
+    sed -i 's/the repair would delete/the repair would mislay/' src/man/oncesink-recover.8.md
     run python3 "$root/tests/cli/messages.py" .
     [ "$status" -eq 1 ]
     for words in 'a new '{warning,line,loss,sign} 'warnings: %s' 'is dusty' 'would mislay' 'WARN_ZERO_KEY has 2'; do

@@ -128,7 +128,7 @@ run_it() {
     echo 'CREATE TABLE t (a INT);' >p.sql
     run_it --check
     [ "$status" -eq 78 ]
-    [[ $complaints == *"no statement runs over a batch"* ]]
+    [[ $complaints == *"no statement other than CREATE"* ]]
     run_it --check -X pipeline.sql=nowhere.sql
     [ "$status" -eq 78 ]
     [[ $complaints == *"nowhere.sql can't be read"*"give its whole path"* ]]
@@ -292,8 +292,8 @@ SAMPLE
     printf '%s\n' '{"timestamp":5,"value":1,"payload":""}' '{"time":5,"payload":""}' \
         '{"schema":{"type": "string"},"payload":"a"} ' >sample
     run_it --try
-    [ "$(grep -c 'no such field: ' complaints)" -eq 1 ]
-    [[ $complaints == *"line 1: left out, as a record has no such field: timestamp, value."* ]]
+    [ "$(grep -c 'unknown fields are ignored: ' complaints)" -eq 1 ]
+    [[ $complaints == *"line 1: these unknown fields are ignored: timestamp, value."* ]]
     [ "${lines[2]}" = '{"topic":"orders_out","ts":0,"key":null,"payload":"{\"schema\":{\"type\": \"string\"},\"payload\":\"a\"}"}' ]
 }
 
@@ -318,7 +318,7 @@ SAMPLE
     refused 'payload' "isn't an object of JSON: kcat -C -J writes"
     refused '{' "isn't an object of JSON: each record must be in one line; jq -c . makes"
     refused '[{"payload":""}]' "isn't an object of JSON: each record needs a line of its own; jq -c '.[]' makes"
-    refused '{"value":""}' 'has no `payload`'
+    refused '{"value":""}' 'the JSON object has no `payload`'
     refused '{"topic":"x","payload":""}' "its \`topic\` isn't in input.topics"
     refused '{"partition":5000000000,"payload":""}' "its \`partition\` is too large"
     refused '{"offset":5,"payload":""}' 'offsets must ascend in each partition'
@@ -350,7 +350,7 @@ SAMPLE
     [[ $output == *'"key":"1","payload":"{\"shop\":\"Oslo\",\"cents\":50}"'* ]]
     [[ $output == *'"key":"4","payload":"{\"cents\":7}"'* ]]
     [ "$(grep -c '"topic":"orders_error".*"oncesink.error","value: ' <<<"$output")" -eq 2 ]
-    [[ $complaints == *"line 3 of the sample"*"value.format = registry reads it"* ]]
+    [[ $complaints == *"line 3 of the sample"*"set value.format = registry"* ]]
     echo 'syntax = "proto3"; message Shop { string name = 1; } message Order { string shop = 1; int64 cents = 2; }' >o.proto
     echo '{"payload":"\n\u0004Oslo\u00102"}' >sample
     run_it --try -X "value.format=protobuf:o.proto#Order"
@@ -367,7 +367,7 @@ SAMPLE
     run_it --try -X value.format=avro:o.avsc -X on.bad.record=set-aside
     [[ ${lines[0]} == *"types of a union; it begins like an Avro container file"* ]]
     [[ ${lines[1]} == *"types of a union; it begins like Avro's single-object encoding"* ]]
-    [[ ${lines[2]} == *"5 bytes follow the last value; if it begins with the id of a schema"* ]]
+    [[ ${lines[2]} == *"5 bytes follow the last value. The data seems to begin with a schema registry's id"* ]]
 }
 
 @test "a .proto file's imports are read from beside it" {

@@ -132,10 +132,11 @@ static void an_output_without_its_records_was_emptied_or_cut(void **state)
 
     (void)state;
     assert_false(lost_refuse(&job->topics, &output, 0, &err));
-    assert_non_null(strstr(err.text, "it had them up to offset 4, and was emptied (truncated by"));
+    assert_non_null(
+        strstr(err.text, "had records up to offset 4, and was emptied (cause: truncated"));
     assert_false(lost_refuse(&job->topics, &output, 3, &err));
     assert_non_null(
-        strstr(err.text, "it had them up to offset 4, and now goes on at 3 (truncated by"));
+        strstr(err.text, "had records up to offset 4, and now goes on at 3 (cause: truncated by"));
     free_job(job);
 }
 

@@ -249,7 +249,7 @@ class DrawnJob:
         self.doubt(6, "has lost the excluded field card", "output.table.exclude", WAVE)
 
     def trap_lost_exclusion(self):
-        self.doubt(6, "has left fields out so far", "output.table.exclude", WAVE)
+        self.doubt(6, "to keep fields out of the tables", "output.table.exclude", WAVE)
 
     def trap_bad_record(self):
         """No line cures it."""

@@ -8,7 +8,7 @@ import subprocess
 from kafka import java
 from service import wait_until
 
-HANGING = r"has a hanging transaction of this job .* To abort it: kafka-transactions\.sh (.* --start-offset \d+)"
+HANGING = r"has a hanging transaction of this job .* To abort the transaction: kafka-transactions\.sh (.* --start-offset \d+)"
 LOST = "the last of them are aborted"
 COMMITTED = "lacks the marker of a committed transaction"
 UNSURE = "has an open transaction"

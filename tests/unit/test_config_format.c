@@ -56,7 +56,7 @@ static void without_sql_only_the_input_may_have_a_format(void **state)
     assert_non_null(strstr(said, "value.format has no effect without SQL"));
     free(said);
     said = config_case_warnings(SQL URL);
-    assert_non_null(strstr(said, "Shall it be value.format = registry?"));
+    assert_non_null(strstr(said, "set value.format = registry. Otherwise"));
     free(said);
 }
 

@@ -138,7 +138,7 @@ static void what_can_t_work_with_a_pattern_is_refused(void **state)
         const char *words;
     } CASES[] = {
         {"^a(b", "'^a(b' isn't a regular expression: Unmatched ("},
-        {"^a{1,2}", "A comma ends it"},
+        {"^a{1,2}", "can't contain a comma"},
         {"^a,^a", "twice"},
         {"shop.*", "'shop.*' isn't a topic's name. A pattern begins with ^"},
         {"a\ninput.topics.exclude = b", "input.topics has none"},

@@ -88,7 +88,7 @@ static void each_cluster_has_its_own(void **state)
     config_case_bad("output.bootstrap.servers = b:1\noutput.security.protocol = SASL_SSL\n"
                     "output.sasl.mechanisms = OAUTHBEARER\n" ENDPOINT CLIENT,
                     "f.conf:6: output.sasl.mechanisms", NULL);
-    config_case_bad("producer." CLIENT, "one token serves all clients", NULL);
+    config_case_bad("producer." CLIENT, "share one login token", NULL);
 }
 
 int main(void)

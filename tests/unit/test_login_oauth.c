@@ -78,7 +78,7 @@ static void what_is_no_token_is_refused(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof(TEXTS) / sizeof(TEXTS[0]); i++) {
-        assert_none(TEXTS[i], NOW_S, "there is no token in it");
+        assert_none(TEXTS[i], NOW_S, "the response contains no token");
     }
 }
 

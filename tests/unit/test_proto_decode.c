@@ -213,11 +213,12 @@ static void damaged_bytes_are_refused(void **state)
         deep[size + 2] = (char)(inner >> 7);
     }
     assert_refused(named(proto, "Order.Line"), deep + size, sizeof(deep) - size,
-                   "more than 100 messages are in each other, the last one a shop.Order.Line");
+                   "Protobuf messages are nested deeper than the limit of 100 levels; the message "
+                   "that is too deep has the type shop.Order.Line");
     /* Groups that only open. */
     memset(deep, 0x4b, sizeof(deep));
     assert_refused(named(proto, "Order.Line"), deep, sizeof(deep),
-                   "more than 100 groups are in each other, in a shop.Order.Line");
+                   "more than 100 groups are nested, in a shop.Order.Line");
     proto_free(proto);
 }
 
@@ -257,8 +258,8 @@ static void a_scale_below_zero_stands_for_zeros(void **state)
     assert_decoded(decimal, BYTES("\x0a\x01\xf4\x18\xff\xff\xff\xff\x0f"), "-120");
     assert_decoded(decimal, BYTES("\x18\xfd\xff\xff\xff\x0f"), "0");
     assert_refused(decimal, BYTES("\x18\xe9\x07"),
-                   "a confluent.type.Decimal is past the limit of 1000 digits, or of a scale from "
-                   "-1000 to 1000");
+                   "a value of the type confluent.type.Decimal is out of range: a decimal may have "
+                   "at most 1000 digits, and its scale must be between -1000 and 1000");
     proto_free(proto);
 }
 

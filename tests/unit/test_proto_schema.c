@@ -104,7 +104,8 @@ static void what_is_wrong_is_named_with_its_line(void **state)
          "schema with all its imports"},
         {"message A {} message A {}", "the schema defines A twice"},
         {"message A { int32 a = 1; int32 b = 1; }",
-         "another field of A has the number or the name of 'b'"},
+         "two fields of A have the same number or the same name; one of these fields is 'b'. "
+         "Correct the schema"},
         {"\nmessage A {}\n\x1a", "shop.proto:3: the control character 0x1A (Ctrl-Z) stands where a "
                                  "message, an enum or an import should be"},
         {"message A { int32\xc2\xa0x = 1; }",
@@ -145,7 +146,7 @@ static void what_is_wrong_is_named_with_its_line(void **state)
         struct err err = {0};
 
         assert_null(proto_new(&file, 1, &err));
-        assert_string_equal(err.text, "shop.proto:1: more than 100 messages in each other");
+        assert_string_equal(err.text, "shop.proto:1: more than 100 messages are nested");
     }
 }
 

@@ -192,8 +192,9 @@ static void no_part_of_a_protobuf_record_is_cut(void **state)
         SCHEMA_PROTOBUF, "syntax = 'proto3'; message A { int32 a = 1; string s = 2; }", "");
 
     (void)state;
-    assert_read(schema, BYTES("\10\x80\xe4\x97\xd0\x12"), DECODED_MERGES, "! 'a' of A has a wider");
-    assert_read(schema, BYTES("\10\1\10\2"), 0, "! 'a' of A has a further value");
+    assert_read(schema, BYTES("\10\x80\xe4\x97\xd0\x12"), DECODED_MERGES,
+                "! 'a' of A has a number");
+    assert_read(schema, BYTES("\10\1\10\2"), 0, "! 'a' of A occurs more than once");
     assert_read(schema, BYTES("\10\1\10\2"), DECODED_MERGES, "{'a':2,'s':''}");
     assert_read(schema, BYTES("\30\1\10\7\40\2"), 0, "{'a':7,'s':''}");
     assert_read(schema, BYTES("\30\1\10\7\40\2"), DECODED_KEEPS_UNKNOWN,

@@ -92,7 +92,7 @@ static void the_text_has_no_defaults_and_its_id_never_changes(void **state)
     assert_true(stored_mapping_check_same(config, text, "", &err));
     assert_false(stored_mapping_check_same(DEFAULTS, text, "Do so", &err));
     assert_non_null(
-        strstr(err.text, "exclude = a, b) than these settings have (the defaults). Do so"));
+        strstr(err.text, "exclude = a, b), but these settings have (the defaults). Do so"));
     free(text);
 }
 
@@ -145,8 +145,9 @@ static void a_filled_table_must_be_renamed_first(void **state)
 static void a_topic_may_leave_a_table_that_it_has_shared(void **state)
 {
     (void)state;
-    assert_true(may_change(CONFIG("Orders", .match = TEXT(".*")), DEFAULTS, ORDERS("a"),
-                           "'Lines' now fills \"Lines\". Its earlier rows stay in \"Orders\""));
+    assert_true(may_change(
+        CONFIG("Orders", .match = TEXT(".*")), DEFAULTS, ORDERS("a"),
+        "'Lines' now fills the table \"Lines\". The topic's earlier rows stay in \"Orders\""));
 }
 
 static void a_table_with_kafka_raw_keeps_its_rules(void **state)

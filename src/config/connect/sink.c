@@ -257,10 +257,11 @@ bool sink_print(struct sink *sink, FILE *out, struct err *err)
         strbuf_list(&names, ", ", "%s", sink->refused.items[i]);
     }
     return names.size == 0 ||
-           err_set(
-               err, ERR_SETTINGS, 0,
-               "%s: no job starts until you replace the output's TODO lines. Not translated: %s",
-               sink->path, sink_keep(sink, strbuf_take(&names)));
+           err_set(err, ERR_SETTINGS, 0,
+                   "%s: some of the connector's settings can't be translated, so the printed "
+                   "settings contain TODO lines. The job won't start until you have replaced these "
+                   "lines. Not translated: %s",
+                   sink->path, sink_keep(sink, strbuf_take(&names)));
 }
 
 void sink_deinit(struct sink *sink)

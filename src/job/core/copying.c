@@ -183,9 +183,9 @@ static bool refuse_circle(const struct delivery *delivery, struct err *err)
 
     err_set(err, ERR_DECISION, 0,
             "'%s'[%d] offset %" PRId64
-            " was made from a record of '%s' by another Oncesink job (its records have %s in the "
-            "header), and this job writes to '%s': the two jobs copy in a circle, without end. "
-            "Stop one job permanently, then start the other%s",
+            " was made from a record of '%s' by another Oncesink job, which puts %s into its "
+            "header. This job writes to '%s', so the two jobs copy in a circle, without end. Stop "
+            "one of the jobs permanently. If you keep this job, start it again%s",
             topic, (int)range->partition, copying->messages[copying->at]->offset, output->topic,
             delivery->record.circle, output->topic,
             delivery->runtime->config->two_clusters

@@ -30,8 +30,9 @@ bool delivery_slice_open(struct delivery *delivery, struct err *err)
     }
     if (producer_is_tainted(delivery->producer)) {
         return err_set(err, ERR_PRODUCER, 0,
-                       "a request of the last transaction had no clean answer, and a late copy of "
-                       "that request could affect the next transaction");
+                       "a request of the last Kafka transaction got no response (a timeout or a "
+                       "lost connection). A broker could still process that request during the "
+                       "next transaction, so the job needs a new producer");
     }
     delivery->slice_sent = delivery->sent;
     delivery->slice_ms = clock_now_ms(&delivery->runtime->clock);

@@ -224,12 +224,12 @@ static bool look_counts_other_ledger(struct look *look, size_t span)
         return is_alone && !look->is_anew && (look->is_new || look->is_named);
     }
     if (!is_alone && !look->has_warned) { /* it may be a former member's */
-        log_warning("cannot find out whether this is the newest ledger: the consumer group has no "
-                    "offsets from this job, and '%s' has records of another ledger of this job. "
-                    "With an older ledger, the job duplicates all records that newer ledgers have "
-                    "delivered. If the ledger is a backup, stop the job, and see "
-                    "oncesink-recover(8), 'A lost or damaged ledger'",
-                    look->spans[span].topic);
+        log_warning(
+            "cannot find out whether this ledger is the job's newest: the consumer group has no "
+            "offsets from this job, and '%s' has records of another ledger of this job. The job "
+            "continues, but duplicates records if this ledger is outdated. If this ledger is a "
+            "backup, stop the job, and see oncesink-recover(8), 'A lost or damaged ledger'",
+            look->spans[span].topic);
         look->has_warned = true;
     }
     return is_alone;
@@ -392,17 +392,20 @@ static bool look_count_unknown(struct look *look, struct err *err)
     if (!look->is_new) {
         return err_set(
             err, ERR_DECISION, 0,
-            "group '%s' has no offsets from this job, and '%s' has records that this ledger "
-            "doesn't know. They have no headers (output.provenance), so a newer ledger may have "
-            "sent them. Start with the newest ledger. If this is the newest, confirm that: %s",
+            "group '%s' has no offsets from this job, and the output '%s' has records that this "
+            "ledger doesn't know. The job may have sent these records with a newer ledger, but no "
+            "header shows that (see output.provenance). If a newer ledger exists, start the job "
+            "with that ledger. To confirm that this ledger is the newest, run: %s",
             config->group_id, topic, advice_command("reconcile").text);
     }
     run->is_other_ledger = run->is_unproved = true;
-    return err_set(err, ERR_DECISION, 0,
-                   "the ledger is new, and '%s' has records. Without headers (output.provenance), "
-                   "they may be this job's. If the job has run before, use its ledger. If the job "
-                   "is new, or that ledger is lost, confirm a new start: %s",
-                   topic, advice_command("restart-from-beginning").text);
+    return err_set(
+        err, ERR_DECISION, 0,
+        "the ledger is new, but the output '%s' already has records. Without headers (see "
+        "output.provenance), the job cannot find out whether it has sent these records. If the job "
+        "has run before, start the job with its old ledger. If the job is new, or the old ledger "
+        "is lost, confirm a new start, which may duplicate records: %s",
+        topic, advice_command("restart-from-beginning").text);
 }
 
 /* Without headers, a mark or a person's decision must vouch for the ledger. A new ledger's marks
@@ -508,12 +511,12 @@ static bool look_at_empty_group(const struct look *look, struct err *err)
         return true;
     }
     run->is_other_ledger = run->is_unproved = true;
-    return err_set(
-        err, ERR_DECISION, 0,
-        "the ledger is new, but group '%s' was in use, and has lost its offsets. So the job may "
-        "have run before its input was recreated. Only the earlier ledger has the old input's "
-        "records: use that ledger, or a backup. To begin without those records: %s",
-        config->group_id, advice_command("restart-from-beginning").text);
+    return err_set(err, ERR_DECISION, 0,
+                   "the ledger is new, but group '%s' was used before, and has lost its offsets. "
+                   "The job may have run earlier, on an input topic that was then recreated. In "
+                   "that case, only the earlier ledger has the rows from the old topic: use that "
+                   "ledger, or its backup. To start without those rows, run: %s",
+                   config->group_id, advice_command("restart-from-beginning").text);
 }
 
 bool earlier_run_check(struct earlier_run *run, struct err *err)

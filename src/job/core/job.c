@@ -401,8 +401,9 @@ static void finish_mark(struct job *job)
         }
     }
     if (!group_mark_is_written(mark)) {
-        log_warning("group '%s' may lack the last offsets; the ledger has them, and the next start "
-                    "commits them",
+        log_warning("group '%s' may lack the last offsets, because the job has stopped before "
+                    "Kafka confirmed the offset commit. Nothing is lost: the offsets are in the "
+                    "ledger, and the job commits them at its next start",
                     runtime->config->group_id);
     }
 }

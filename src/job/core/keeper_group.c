@@ -49,12 +49,12 @@ static bool judge_fenced(struct recovery *recovery, struct err *err)
         return false;
     }
     if (!verdict_on_fencing(&recovery->fencings, clock_now_ms(&runtime->clock))) {
-        return err_set(
-            err, ERR_DECISION, 0,
-            "this producer was fenced for the fourth time within ten minutes, and the group has no "
-            "offsets from another ledger: another process uses transactional.id '%s', or "
-            "transactions take longer than transaction.timeout.ms",
-            runtime->config->transactional_id);
+        return err_set(err, ERR_DECISION, 0,
+                       "this producer was fenced for the fourth time within ten minutes. Either "
+                       "another process uses the job's transactional.id '%s', or the job's "
+                       "transactions time out. Make sure that no other process uses that id. If no "
+                       "other process does, raise transaction.timeout.ms. Then start the job again",
+                       runtime->config->transactional_id);
     }
     return runtime_event(
         runtime, EVENT_PRODUCER, active->phase == PHASE_IDLE ? 0 : active->plan.number, err,
@@ -102,8 +102,9 @@ bool keeper_group_ready(struct recovery *recovery, struct err *err)
     }
     markers_doubt(recovery);
     if (delivery->transaction != NULL && !transaction_is_open(delivery->transaction)) {
-        log_notice("a request of the last transaction had no clean answer: replacing the producer, "
-                   "so that a late copy of that request can't affect the next transaction");
+        log_notice("a request of the last Kafka transaction got no response, or the producer has "
+                   "failed. The job is replacing the producer, so that a delayed request can't "
+                   "affect the next transaction. You don't need to do anything");
     }
     for (int64_t failures = 1;; failures++) {
         bool fenced = is_fenced(recovery);

@@ -271,9 +271,11 @@ bool late_writes_check_headers(struct recovery *recovery, struct err *err)
     }
     /* A former leader may say so. A real loss is for R8, an output that lost records. */
     if (!ok && err->cause == RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE) {
-        log_warning("cannot check that output records keep their headers: %s. The job checks after "
-                    "the next batch. If no batch follows, run the command audit",
-                    err->text);
+        log_warning(
+            "cannot check that the output topics keep the headers that the job adds to records: "
+            "%s. The job repeats the check after the next batch. If no more input records arrive, "
+            "check the outputs yourself with the recovery tool's command audit",
+            err->text);
         return true;
     }
     recovery->headers_checked = ok ? definition->id : 0;

@@ -110,8 +110,9 @@ static bool tell_doubles(struct output_scan *scan, struct err *err)
                  "'%s'[%d]: %" PRId64 " records are there twice, again between offsets %" PRId64
                  " and %" PRId64,
                  span->topic, (int)span->partition, doubles->count, doubles->first, doubles->last);
-        log_warning("%s: a produce request arrived too late, or somebody copied the records back. "
-                    "The job has recorded an event, and continues",
+        log_warning("%s. Either a broker has stored a delayed produce request, or another program "
+                    "has written the job's records to this topic again. The duplicates stay in the "
+                    "topic. The job notes them in its ledger, and continues",
                     text);
         ok = ledger_doubled(runtime->ledger, &found, clock_wall_ms(&runtime->clock), text, err);
         *doubles = (struct output_doubles){0};

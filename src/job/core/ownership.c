@@ -75,10 +75,12 @@ static bool refuse_same_line(const struct runtime *runtime, struct err *err)
     char *word = text_shell_word(setting);
 
     err_set(err, ERR_DECISION, 0,
-            "group '%s' has offsets from another ledger than the file %s. If the same command runs "
-            "elsewhere, add -X %s to your command from now on%s%s",
+            "group '%s' has offsets from another ledger than the file %s. Each ledger needs its "
+            "own consumer group. If the same command is also used in another folder or on another "
+            "machine, choose a new group: add -X %s to your command from now on%s%s",
             group, runtime->config->ledger_path, word,
-            is_new ? ". If the file was deleted, run this, and then your command again: " : "",
+            is_new ? ". If the file was deleted, first run this command, and then repeat yours: "
+                   : "",
             is_new ? advice_command("restart-from-beginning --yes").text : "");
     free(word);
     free(setting);
@@ -90,18 +92,22 @@ static bool refuse_newer(const struct runtime *runtime, bool is_ahead, const cha
                          int64_t batch, const char *incarnation, struct err *err)
 {
     if (is_ahead) {
-        return err_set(err, ERR_DECISION, 0,
-                       "the ledger is stale: it has settled batch %" PRId64
-                       ", but %s batch %" PRId64
-                       " (an older copy, a restored backup, or a lost tail): start with the newest "
-                       "ledger, or bring this one up to date: %s",
-                       runtime->identity->settled, where, batch, advice_command("reconcile").text);
+        return err_set(
+            err, ERR_DECISION, 0,
+            "the ledger is stale: the ledger's last finished batch is %" PRId64
+            ", but %s batch %" PRId64
+            ". The ledger is an old copy or a restored backup, or the disk didn't keep the last "
+            "writes. Start the job with the newest ledger. If no newer ledger exists, stop all "
+            "processes of the job, and bring this ledger up to date: %s",
+            runtime->identity->settled, where, batch, advice_command("reconcile").text);
     }
-    return err_set(err, ERR_DECISION, 0,
-                   "a copy of this ledger has run: %s batch %" PRId64
-                   ", written by run %s, which this ledger doesn't know. Keep only one of the two "
-                   "ledgers, and bring it up to date: %s",
-                   where, batch, incarnation, advice_command("reconcile").text);
+    return err_set(
+        err, ERR_DECISION, 0,
+        "a copy of this ledger has run: %s batch %" PRId64
+        ", but this ledger doesn't know the process (id %s) that wrote that batch. Using both "
+        "ledgers can duplicate records. Stop all processes of the job, and keep only the ledger "
+        "that is further ahead. Then bring that ledger up to date, on its machine: %s",
+        where, batch, incarnation, advice_command("reconcile").text);
 }
 
 bool ownership_refuse(const struct runtime *runtime, enum mark_verdict verdict,
@@ -152,7 +158,7 @@ bool ownership_refuse_record(const struct runtime *runtime, enum found found,
     bool has_tables;
 
     snprintf(where, sizeof(where), "'%s'[%d] offset %" PRId64 "%s", span->topic,
-             (int)span->partition, offset, found == FOUND_OTHER_LEDGER ? "" : " belongs to its");
+             (int)span->partition, offset, found == FOUND_OTHER_LEDGER ? "" : " belongs to");
     if (found != FOUND_OTHER_LEDGER) {
         return refuse_newer(runtime, found == FOUND_AHEAD, where, provenance->batch,
                             provenance->incarnation, err);

@@ -185,10 +185,10 @@ static bool resume_check(const struct resume *resume, struct err *err)
     case TAKEOVER_MOVED:
         return err_set(err, ERR_DECISION, 0,
                        "the offset of group '%s' at '%s'[%d] is %" PRId64
-                       " (%s), but the ledger expects between %" PRId64 " and %" PRId64
-                       ": somebody moved it, and in transactional mode the job reads from the "
-                       "group's offsets. If a skip or rewind was interrupted, repeat it. Otherwise "
-                       "compare and fix the offsets: %s",
+                       " (%s), but the ledger expects an offset between %" PRId64 " and %" PRId64
+                       ": somebody moved it. Reading from there could skip or duplicate records. "
+                       "If the recovery command skip or rewind was interrupted, run that command "
+                       "again. Otherwise compare and fix the offsets: %s",
                        config->group_id, found->topic, (int)found->partition, found->offset,
                        found->ours ? "committed by this job" : "not committed by this job",
                        place->from, place->until, advice_command("reconcile").text);

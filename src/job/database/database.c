@@ -497,12 +497,13 @@ bool database_deliver(struct job *job, struct err *err)
     struct patience patience = loop_patience(&job->runtime.loop, -1);
 
     if (job->database == NULL) {
-        return err_set(
-            err, ERR_SETTINGS, 0,
-            "batch %" PRId64
-            " has rows for a database, and isn't finished, but the job has no database output now. "
-            "Start once more with the earlier output.database and the SQL that made those rows",
-            job->active.plan.number);
+        return err_set(err, ERR_SETTINGS, 0,
+                       "batch %" PRId64
+                       " is unfinished, and has rows for PostgreSQL, but with the current settings "
+                       "the job doesn't write to PostgreSQL. Start the job once more with the "
+                       "earlier output.database and the earlier SQL or output.table, so that the "
+                       "job can finish the batch. Then change the settings",
+                       job->active.plan.number);
     }
     if (job->database->is_shared) {
         return database_deliver_shared(job->database, err);

@@ -75,10 +75,10 @@ static bool columns_check_partitions(const struct database_columns *columns,
         if (part != NULL && part->root_name != part->name && table_def_is_part_of(part, def)) {
             return err_set(
                 err, ERR_SETTINGS, 0,
-                "%s is a partition of %s, and the job would fill both, so rows may be duplicated. "
-                "If the source publishes with publish_via_partition_root, leave out the "
-                "partitions' topics. Otherwise leave out the whole table's topic: add %s to "
-                "input.topics.exclude, or take it out of input.topics",
+                "%s is a partition of %s. The job would fill both tables, which may duplicate "
+                "rows. If the source's publication has publish_via_partition_root, remove the "
+                "partitions' topics from the job's inputs. Otherwise remove the parent table's "
+                "topic: add %s to input.topics.exclude, or take that topic out of input.topics",
                 part->name, def->name, whole->topics.items[0]);
         }
     }
@@ -132,12 +132,13 @@ static bool columns_define_target(const struct database_columns *columns, struct
     /* Untyped unions change no key, and only the spelling of bytes. */
     if (columns->is_shared && target->def != NULL &&
         (target->def->form & ~(unsigned)FORM_UNTYPED_UNIONS) != 0) {
-        return err_set(err, ERR_SETTINGS, 0,
-                       "group.share = true can't go with the table %s: it keeps an older form of "
-                       "keys or values, from an earlier release. Only this ledger records that, so "
-                       "other processes might write the same keys differently. Fill a new table, "
-                       "or run one process; see oncesink-tables(7), Forms",
-                       target->def->name);
+        return err_set(
+            err, ERR_SETTINGS, 0,
+            "group.share = true can't go with the table %s, which stores keys or values in the "
+            "format of an earlier release. Only this process's ledger knows that format, so other "
+            "processes might write the same key differently. Let the job fill a new table, or "
+            "remove group.share and run one process; see oncesink-tables(7), Forms",
+            target->def->name);
     }
     return target_check(output_table_targets(columns->pipeline->table), target, err);
 }

@@ -99,19 +99,21 @@ static bool sharing_start_refuse(const struct database *database, enum shared_be
     const char *name = postgres_name(database->postgres);
 
     if (why == BEGIN_UNSETTLED) {
-        return err_set(err, ERR_DECISION, 0,
-                       "the job has run without group.share, and the database %s and group '%s' "
-                       "don't agree about '%s'[%" PRId32
-                       "]: the job's last batch may be unfinished. Finish that first, with the "
-                       "job's old ledger: %s",
-                       name, config->group_id, mark->topic, mark->partition,
-                       advice_command("--until-end --set group.share=false").text);
+        return err_set(
+            err, ERR_DECISION, 0,
+            "the job has run without group.share before, and its last batch may be unfinished: the "
+            "database %s and group '%s' don't show the same finished batch for '%s'[%" PRId32
+            "]. Finish that batch before you use group.share. Run this command on the machine that "
+            "has the job's old ledger: %s",
+            name, config->group_id, mark->topic, mark->partition,
+            advice_command("--until-end --set group.share=false").text);
     }
     return err_set(
         err, ERR_DECISION, 0,
-        "group '%s' has offsets of '%s', but the database %s has nothing of that topic: it may be "
-        "another database. Check output.database. To fill this database from the position in "
-        "auto.offset.reset, stop all processes, then: %s. To continue at the group's offsets: %s",
+        "group '%s' has offsets of '%s', but the database %s has no offsets for that topic, so it "
+        "may be another database. Check output.database. If the database is right, stop all "
+        "processes, and choose. To fill the database from the position in auto.offset.reset: %s. "
+        "To skip the records before the group's offsets: %s",
         config->group_id, mark->topic, name,
         advice_command("reconcile --to-last-copied --yes").text,
         advice_command("reconcile --yes").text);
@@ -180,10 +182,12 @@ static bool sharing_start_read(struct database *database, struct sharing_start *
         return false;
     }
     if (start->job.has_unsent) {
-        return err_set(err, ERR_DECISION, 0,
-                       "the job has run without group.share, and Kafka may lack the dead letters "
-                       "of its last batch. Finish that first, with the job's old ledger: %s",
-                       advice_command("--until-end --set group.share=false").text);
+        return err_set(
+            err, ERR_DECISION, 0,
+            "the job has run without group.share before, and its last batch is unfinished: Kafka "
+            "may lack the dead letters of that batch. Finish that batch before you use "
+            "group.share. Run this command on the machine that has the job's old ledger: %s",
+            advice_command("--until-end --set group.share=false").text);
     }
     return postgres_offset_read(postgres, job, &start->found, err);
 }
@@ -310,9 +314,10 @@ static bool sharing_end_check(const struct database *database, const struct shar
             shared_offset_is_of_other_topic(row, input->topic_id)) {
             return err_set(
                 err, ERR_DECISION, 0,
-                "several processes have shared the job, and this ledger and the database %s "
-                "disagree about the progress in '%s'[%" PRId32
-                "]. Stop all processes, and run this one once more in shared mode: %s",
+                "the job has run with group.share = true, and can't run as a single process yet: "
+                "this ledger and the database %s disagree about the progress in '%s'[%" PRId32
+                "]. Stop all processes of the job. Then run this command on this machine, and "
+                "start the job again: %s",
                 postgres_name(database->postgres), row->topic, row->partition,
                 advice_command(
                     "--until-end --set group.share=true --set delivery.mode=transactional")

@@ -109,9 +109,10 @@ bool database_progress_check(const struct database_progress *progress, const str
     case ROWS_AHEAD:
         return err_set(
             err, ERR_DECISION, 0,
-            "the ledger is stale: the database %s has a batch %" PRId64
-            " that this ledger hasn't written. This ledger is an old copy, or another process runs "
-            "with a copy of it. Use the newest ledger; if that ledger is lost, %s: %s",
+            "the ledger is stale: the database %s has batches that this ledger hasn't written, up "
+            "to batch %" PRId64
+            ". This ledger is an old copy, or another process runs with a copy of this ledger. "
+            "Start the job only with the newest ledger. If the newest ledger is lost, %s: %s",
             name, progress->found.written.batch,
             progress->fills_only_database ? "continue from the database's last batch"
                                           : "write those batches a second time",
@@ -119,8 +120,9 @@ bool database_progress_check(const struct database_progress *progress, const str
     case ROWS_OTHER_LEDGER:
         return err_set(
             err, ERR_DECISION, 0,
-            "the job '%s' has written into the database %s with another ledger (%s): %suse that "
-            "one (ledger.path), or give this job another job.name. If that ledger is lost: %s",
+            "the job '%s' has written into the database %s with another ledger (%s): %sset "
+            "ledger.path to the file of that other ledger. If these settings are for a different "
+            "job, give that job its own job.name instead. If the other ledger is lost, run: %s",
             config->job_name, name, progress->found.written.ledger,
             advice_wrong_folder(config->ledger_path).text,
             advice_command("%s",

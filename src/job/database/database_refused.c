@@ -588,8 +588,9 @@ void database_refused_report(const struct database_refused *refused)
         return;
     }
     plan->sql.set_aside += (int64_t)refused->count;
-    log_warning("batch %" PRId64 ": %zu rows are refused, and set aside; the first by %s. The %s "
-                "has these rows. Once the target table can accept them: %s",
+    log_warning("batch %" PRId64 ": %zu rows are refused, and set aside; the job continues without "
+                "these rows. The first refusal was: %s. The %s lists the refused "
+                "rows. Fix the cause, and then retry the rows: %s",
                 plan->number, refused->count, refused->rows[0].reason,
                 refused->is_member ? "table oncesink_set_aside" : "ledger's view set_aside_records",
                 advice_command("retry").text);

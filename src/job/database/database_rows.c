@@ -165,16 +165,19 @@ static bool database_write_table(struct database *database, const struct postgre
     refused->table = table->rows;
     if (lost != NULL) {
         err_set(err, ERR_DECISION, 0,
-                "the batch needs its table as it was: give %s its column \"%s\" back, until the "
-                "batch's rows are written",
+                "the batch has rows for the table %s, but a column of these rows was dropped or "
+                "renamed. Give the table its column \"%s\" back, and keep the column until the job "
+                "has written these rows",
                 table->rows->name, lost);
         database->has_changed_column = database->job->active.plan.range_count > 0;
         return database_refused_add_table(refused, table->left_out, err);
     }
     if (table->has_other_mapping) {
         err_set(err, ERR_SETTINGS, 0,
-                "%s: the row was made with another mapping, and its Kafka record is gone. Retry "
-                "the row with the earlier output.table settings, or write it yourself",
+                "%s: the row was computed with another mapping (earlier output.table settings). "
+                "The job can't compute the row again, because its Kafka record is gone. Write the "
+                "row into the table yourself. Or retry the row with the earlier settings, but note "
+                "that they then apply to new records, too",
                 table->rows->name);
         if (database_refused_add_table(refused, table->left_out, err)) {
             return true;
@@ -184,8 +187,9 @@ static bool database_write_table(struct database *database, const struct postgre
         }
         if (refused->first == 0) {
             log_notice("batch %" PRId64
-                       " was staged with another mapping. The batch's rows and deletes are written "
-                       "as they were staged; the new settings apply from the next batch on",
+                       " was computed before the output.table settings changed. The job writes "
+                       "this batch's rows and deletes as the earlier settings made them. The new "
+                       "settings apply from the next batch on",
                        database->job->active.plan.number);
         }
     }

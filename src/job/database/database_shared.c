@@ -105,10 +105,10 @@ static bool acquiring_warn_of_restore(const struct database *database,
     struct err what;
 
     err_set(&what, ERR_DECISION, 0,
-            "the database %s has '%s'[%" PRId32 "] only below offset %" PRId64
-            ", but the job had written all records below %" PRId64
-            " to that database: it was restored, or has failed over without its last commits. The "
-            "job writes the missing rows again; their dead letters may come twice",
+            "the database %s has the rows of '%s'[%" PRId32 "] only before offset %" PRId64
+            ", but the job had already written all rows before offset %" PRId64
+            ". The database was restored, or has failed over without its last commits. The job "
+            "writes the missing rows again. The dead letters of these offsets may be sent twice",
             postgres_name(database->postgres), row->topic, row->partition, row->next_offset, group);
     log_warning("%s", what.text);
     return runtime_event(&database->job->runtime, EVENT_RECOVERY, 0, err, "%s", what.text);

@@ -153,7 +153,9 @@ static bool take_back(struct job *job, const char *cause, struct err *err)
         !failpoint("database-take-back-after-commit", err)) {
         return false;
     }
-    log_notice("batch %" PRId64 " is taken back, and its records are read again: %s",
+    log_notice("batch %" PRId64
+               " is taken back, because %s. The job discards the rows that it has computed for the "
+               "batch, and will read the batch's records from Kafka again. Nothing is lost",
                job->active.plan.number, cause);
     take_back_apply(job);
     return true;

@@ -115,8 +115,9 @@ static struct overlap overlap_find(rd_kafka_t *admin, const char *group,
     ok = group_offsets_read(admin, group, OFFSETS_AS_THEY_ARE, items, position->count, &LOOK,
                             &trouble);
     if (!ok) {
-        log_warning("cannot look for a second writer in group '%s': %s. If this lasts, check the "
-                    "ACL Describe on that group",
+        log_warning("cannot look for a second writer, that is, whether the old sink (consumer "
+                    "group '%s') is running again: %s. If this warning repeats, check that the "
+                    "job's Kafka user has the ACL Describe on that group",
                     group, trouble.text);
     }
     for (size_t i = 0; i < position->count; i++) {
@@ -221,9 +222,10 @@ bool second_writer_check_table(rd_kafka_t *admin, const struct config *config, c
     if (start_group_is_ahead(admin, config, partitions, count, &ignored)) {
         return err_set(
             err, ERR_DECISION, 0,
-            "the database has no table %s, though group '%s' has read its topic: the connector's "
-            "table may have another name. Check output.table and output.database. To begin a new "
-            "table without the earlier records, create the table, or remove input.start.takeover",
+            "the database has no table %s, but the old sink (group '%s') has already read the "
+            "topic for that table. The old sink may have written to another table. Check "
+            "output.table and output.database. If you want a new table without the earlier "
+            "records, create the table yourself, or remove input.start.takeover",
             table, config->start_group);
     }
     return true;
@@ -267,11 +269,12 @@ static bool position_check_unwatched(rd_kafka_t *admin, const struct config *con
         return true;
     }
     if (position->is_first) {
-        return err_set(
-            err, ERR_DECISION, 0,
-            "%s. The job has had no batch yet. To begin at the group's offsets, move its ledger %s "
-            "away. To read the records that the group has already read, set input.start = earliest",
-            why.text, config->ledger_path);
+        return err_set(err, ERR_DECISION, 0,
+                       "%s. The job has not processed any records yet. To start at the group's "
+                       "current offsets, move the job's ledger %s to another folder, and start the "
+                       "job again. If the job should also read the records that the group has "
+                       "already read, set input.start = earliest",
+                       why.text, config->ledger_path);
     }
     log_warning("%s", why.text);
     return true;

@@ -227,9 +227,11 @@ bool job_definition_check_files(const struct job_definition *definition,
     const bool is_same = job_definition_read(config, &now, err) && now.digest == definition->digest;
 
     job_definition_deinit(&now);
-    return is_same || err_set(err, ERR_RESTART, 0,
-                              "the SQL or a schema file has changed since this process began; "
-                              "the next start reads these files and the settings together");
+    return is_same ||
+           err_set(err, ERR_RESTART, 0,
+                   "the SQL or a schema file has changed since this process began. The process "
+                   "exits, so that it doesn't use the new files with the old settings. Start the "
+                   "process again, unless systemd or Kubernetes does that for you");
 }
 
 /* ---- the ledger's ---- */
@@ -449,8 +451,10 @@ bool job_definition_store(const struct job_definition *definition, struct ledger
         return false;
     }
     if (digest != 0 || (first != NULL && !is_unchanged)) {
-        log_notice("the job's definition is replaced: standbys with the former settings or SQL "
-                   "won't take over");
+        log_notice(
+            "the job's definition is replaced: the job now runs with changed SQL or settings. A "
+            "standby process that still has the former SQL or settings won't take the job over. "
+            "Copy the changes to each standby's machine, and restart the standby");
     }
     return true;
 }

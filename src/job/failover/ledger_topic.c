@@ -38,7 +38,8 @@ bool topic_refuse_lost(const struct ledger_topic *it, const char *what, struct e
 {
     return err_set(
         err, ERR_RESTART, 0,
-        "ledger.topic '%s' %s; the next start on this machine fills it again from the local ledger",
+        "ledger.topic '%s' %s. Restart the job on the machine that ran the job last, and keep that "
+        "machine's ledger file: the job fills the topic again from that file",
         it->name, what);
 }
 
@@ -86,9 +87,9 @@ static bool topic_check_tail(struct ledger_topic *it, int64_t at_least, struct e
 
 void ledger_topic_warn_of_no_ledger(const struct config *config)
 {
-    log_warning("ledger.topic '%s' has no ledger yet. If the job has run before, don't run a "
-                "recovery command on this ledger yet. First check the topic's name, and start the "
-                "machine that ran the job last",
+    log_warning("ledger.topic '%s' has no ledger yet. If the job has run before, this machine's "
+                "ledger may be outdated, so don't run a recovery command here yet. First check the "
+                "topic's name, and start the machine that ran the job last",
                 config->ledger_topic);
 }
 

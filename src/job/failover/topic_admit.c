@@ -35,11 +35,12 @@ bool admit_check_first(const struct ledger_topic *it, const struct topic_look *l
         strcmp(tail->first, look->local.uuid) == 0) {
         return true;
     }
-    return err_set(
-        err, ERR_DECISION, 0,
-        "the job's first start must use the ledger %.12s, which --init has made elsewhere: start "
-        "the job there. If that ledger is gone, delete ledger.topic '%s', which has no ledger yet",
-        tail->first, it->name);
+    return err_set(err, ERR_DECISION, 0,
+                   "the job's first start must use the ledger with the id %.12s, which --init has "
+                   "created on another machine or in another folder. Start the job with that "
+                   "ledger first. If that ledger is lost, delete the Kafka topic '%s' "
+                   "(ledger.topic), which has no ledger yet, and start the job again",
+                   tail->first, it->name);
 }
 
 /* A table that can't be copied into memory proves nothing against the SQL. */

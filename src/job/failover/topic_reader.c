@@ -108,8 +108,9 @@ bool topic_check(struct ledger_topic *it, struct err *err)
     if (info->cleanup_policy[0] != '\0' && strcmp(info->cleanup_policy, "compact") != 0) {
         return err_set(
             err, ERR_SETTINGS, 0,
-            "ledger.topic '%s' has cleanup.policy=%s, which would delete pages. Set "
-            "cleanup.policy=compact, or name a topic that doesn't exist yet: the job creates it",
+            "ledger.topic '%s' has cleanup.policy=%s, so Kafka would delete parts of the ledger "
+            "that the topic stores. Set cleanup.policy=compact on the topic, or set ledger.topic "
+            "to a topic that doesn't exist yet: the job creates that topic",
             it->name, info->cleanup_policy);
     }
     if (info->rights_known && !info->may_read) {

@@ -158,8 +158,9 @@ static void standby_tell_outside(const struct ledger_topic *it, bool *is_told)
 {
     wait_tell_brokers("the group '%s' hasn't taken this process in", it->name);
     if (!*is_told) {
-        log_warning("%s; trying again. Brokers may be away, or refuse a session.timeout.ms of "
-                    "%" PRId64 ". Or the job's user lacks this ACL: %s",
+        log_warning("%s; trying again. Check that the brokers are reachable, that they allow a "
+                    "session.timeout.ms of %" PRId64
+                    ", and that the job's user may read the group. To grant that ACL: %s",
                     wait_reason(), it->config->session_timeout_ms,
                     config_tools_grant(it->config, SIDE_INPUTS, "Read", "group", it->name).text);
     }

@@ -30,10 +30,11 @@ static bool start_refuse_conflict(const struct ledger_topic *it, const char *pat
     char *away = ledger_file_advise_away(path);
 
     err_set(err, ERR_DECISION, 0,
-            "ledger %s (%.12s, batch %" PRId64
-            ") has commits that ledger.topic '%s' (%.12s, batch %" PRId64
-            ") lacks: the two have diverged. To use the file, set ledger.topic to a topic that "
-            "doesn't exist yet. To use the topic, move the file away: %s",
+            "ledger %s (id %.12s, batch %" PRId64
+            ") has commits that ledger.topic '%s' (id %.12s, batch %" PRId64
+            ") lacks: the two have diverged, and you must choose one. To continue with the local "
+            "file, set ledger.topic to a topic that doesn't exist yet. To continue with the "
+            "topic's ledger, move the local file away with this command: %s",
             path, local->uuid, local->batch, it->name, head->uuid, head->batch, away);
     free(away);
     return false;
@@ -296,13 +297,15 @@ bool ledger_topic_name_first(const struct config *config, struct err *err)
         ok = standby_await_alone(it, err) && writer_fence(it, err) &&
              writer_claim(it, LEDGER_KEY_FIRST, look.local.uuid, err);
         if (ok) {
-            log_notice("the job's first start will use this ledger; other machines wait until the "
-                       "job has started here");
+            log_notice("the job's first start will use the ledger on this machine. Start the job "
+                       "on this machine first: processes on other machines wait until then");
         }
     } else if (ok && look.restores) {
-        log_warning("ledger.topic '%s' has a ledger already, and the next start replaces the local "
-                    "ledger file with it. To edit the topic's ledger, see oncesink-availability(7)",
-                    it->name);
+        log_warning(
+            "ledger.topic '%s' has a ledger already. The job's next start replaces the local "
+            "ledger file with the topic's ledger, so the job won't use what you write to the local "
+            "file. To edit the job's tables, see oncesink-availability(7), 'Editing a table'",
+            it->name);
     }
     ledger_topic_close(it);
     return ok;

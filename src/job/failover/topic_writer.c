@@ -135,11 +135,12 @@ static bool writer_may_go_on(struct ledger_topic *it, const struct patience *pat
         return err_set(err, ERR_PRODUCER, 0, "no commit within %" PRId64 " ms", timeout_ms);
     }
     if (writer->refusal != RD_KAFKA_RESP_ERR_NO_ERROR) {
-        return err_set(
-            err, kind == ERR_DECISION || kind == ERR_CONTENT ? ERR_DECISION : ERR_PRODUCER,
-            (int)writer->refusal,
-            "a page was refused: %s. Check the max.message.bytes and the ACLs of ledger.topic",
-            rd_kafka_err2str(writer->refusal));
+        return err_set(err,
+                       kind == ERR_DECISION || kind == ERR_CONTENT ? ERR_DECISION : ERR_PRODUCER,
+                       (int)writer->refusal,
+                       "a record with a part of the ledger was refused: %s. Check the "
+                       "max.message.bytes and the ACLs of the topic that ledger.topic names",
+                       rd_kafka_err2str(writer->refusal));
     }
     if (patience != NULL && patience->stopped != NULL && patience->stopped(patience->arg)) {
         return err_set(err, ERR_STOPPED, 0, "asked to stop while a commit was under way");

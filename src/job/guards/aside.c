@@ -195,16 +195,17 @@ static bool check_given_up(const struct refused *refused, const struct definitio
     advice = refusal_advice(runtime->config, runtime->identity->codec,
                             definition->outputs[input->output].topic, refused->reason->cause,
                             bytes_of(refused->message));
-    err_set(err, ERR_DECISION, 0,
-            "record '%s'[%d] offset %" PRId64
-            " is refused: %s; let the output take it (%s), or set on.bad.record=set-aside, which "
-            "keeps it in the ledger and sends it to '%s'; then start again. To set only this "
-            "record aside: %s",
-            record.topic, (int)record.partition, record.offset, refused->reason->text, advice,
-            input->error_topic,
-            advice_command("skip --record %s[%d]:%" PRId64 " --reason refused", record.topic,
-                           (int)record.partition, record.offset)
-                .text);
+    err_set(
+        err, ERR_DECISION, 0,
+        "record '%s'[%d] offset %" PRId64
+        " is refused: %s. Either make the output topic accept the record (%s), or set "
+        "on.bad.record=set-aside, which keeps refused records in the ledger and sends them to the "
+        "dead-letter topic '%s'. Then start the job again. To set only this record aside: %s",
+        record.topic, (int)record.partition, record.offset, refused->reason->text, advice,
+        input->error_topic,
+        advice_command("skip --record %s[%d]:%" PRId64 " --reason refused", record.topic,
+                       (int)record.partition, record.offset)
+            .text);
     free(advice);
     return err_about(err, input->topic);
 }
@@ -252,8 +253,8 @@ static bool put_refused(struct delivery *delivery, size_t range, rd_kafka_messag
 
         err_set(err, ERR_DECISION, 0,
                 "record '%s'[%d] offset %" PRId64
-                " was put aside, but its error topic '%s' refuses it too: %s; make that topic "
-                "accept the record (%s), then start again",
+                " was set aside as a bad record, but the dead-letter topic '%s' refuses it too: "
+                "%s. Make the dead-letter topic accept the record (%s), then start the job again",
                 input->topic, (int)message->partition, message->offset, input->error_topic,
                 refusal->text, advice);
         free(advice);

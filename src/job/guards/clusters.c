@@ -61,14 +61,13 @@ static bool clusters_check_names(const struct topics *topics, const char *id, st
         both = strlist_has(inputs, topics->named[i]) ? topics->named[i] : both;
     }
     return both == NULL ||
-           err_set(
-               err, ERR_DECISION, 0,
-               "the brokers of bootstrap.servers and those of output.bootstrap.servers say that "
-               "they are the same cluster, %s, and records of '%s' would go to an input: the job "
-               "would read what it writes, without end. If they are one cluster, fix the address, "
-               "or set other names for outputs and dead-letter topics. If they are two clusters, "
-               "give one of them another id (Docker's images have a fixed id: set CLUSTER_ID)",
-               id, both);
+           err_set(err, ERR_DECISION, 0,
+                   "bootstrap.servers and output.bootstrap.servers lead to the same cluster id, "
+                   "%s, so the job would read what it writes, without end (this concerns the topic "
+                   "'%s'). If there is only one cluster, fix the address, or give the output and "
+                   "dead-letter topics names that no input has. If there are two clusters, give "
+                   "them different ids (with Docker's images, set CLUSTER_ID)",
+                   id, both);
 }
 
 static bool clusters_put(void *arg, struct err *err)

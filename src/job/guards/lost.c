@@ -70,13 +70,14 @@ static bool lost_tell(const struct topics *topics, const struct ledger_loss *los
     } else if (loss->found_offset > 0) {
         snprintf(now, sizeof(now), "now goes on at %" PRId64, loss->found_offset);
     }
-    return err_set(err, ERR_DECISION, 0,
-                   "output '%s'[%d] has lost records: it had them up to offset %" PRId64
-                   ", and %s (%s). %s%s%sTo go on without them: %s",
-                   loss->topic, (int)loss->partition, loss->known_offset - 1, now, cause,
-                   can_replay ? "To send again what the inputs still have: " : "",
-                   can_replay ? advice_command("replay --accept-loss").text : "",
-                   can_replay ? ". " : "", advice_command("accept-loss").text);
+    return err_set(
+        err, ERR_DECISION, 0,
+        "output '%s'[%d] has lost records. The partition had records up to offset %" PRId64
+        ", and %s (cause: %s). %s%s%sTo continue without the lost records: %s",
+        loss->topic, (int)loss->partition, loss->known_offset - 1, now, cause,
+        can_replay ? "To send again what the inputs still have: " : "",
+        can_replay ? advice_command("replay --accept-loss").text : "", can_replay ? ". " : "",
+        advice_command("accept-loss").text);
 }
 
 static bool lost_store(const struct topics *topics, const char *topic, struct ledger_loss *loss,

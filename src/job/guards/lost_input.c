@@ -79,8 +79,9 @@ bool lost_judge_input(struct reader *reader, struct source_reading *reading,
         !reader->active->plan.is_staged) {
         /* R14, the new id: the job waits for that request, and comes here again. */
         return err_set(err, ERR_PRODUCER, RD_KAFKA_RESP_ERR_OFFSET_OUT_OF_RANGE,
-                       "input '%s'[%d] has lost records that a late produce request may still "
-                       "deliver to the output",
+                       "input '%s'[%d] has lost records that the job needs. An earlier produce "
+                       "request may still arrive late, and deliver these records to the output. So "
+                       "the job waits, and then checks again",
                        topic, (int)range->partition);
     }
     switch (verdict) {

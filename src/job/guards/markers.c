@@ -458,8 +458,8 @@ static bool refuse_hanging(const struct config *config, const struct marker_part
     return err_set(
         err, ERR_DECISION, 0,
         "output '%s'[%" PRId32 "] has a hanging transaction of this job at offset %" PRId64
-        ", from ledger %s, and %s%sIf the job has stopped, it can start again after the abort. To "
-        "abort it: %s",
+        " (written with the ledger whose id is %s), and %s%sIf the job has exited, start the job "
+        "again after you have aborted the transaction. To abort the transaction: %s",
         row->topic, row->partition, offset,
         is_other ? partition->other.ledger : partition->provenance.ledger, why,
         is_other && partition->state == MARKER_UNDECIDED
@@ -492,11 +492,15 @@ static struct marker_partition *markers_tell(const struct markers *markers)
                         "partition, with the same transactional.id",
                         row->topic, row->partition);
         } else if (partition->state == MARKER_UNSURE) {
-            log_warning("output '%s'[%" PRId32 "] has an open transaction. If this process has "
-                        "aborted it, and brokers have skipped its marker (KAFKA-20734), its "
-                        "records between offsets %" PRId64 " and %" PRId64 " will be duplicates",
-                        row->topic, row->partition, partition->log[OFFSET_LAST_STABLE],
-                        partition->log[OFFSET_LOG_END] - 1);
+            log_warning(
+                "output '%s'[%" PRId32
+                "] has an open transaction, and the job cannot determine whether the transaction "
+                "hangs. If this process has aborted the transaction, and the brokers have skipped "
+                "the abort marker (KAFKA-20734), the transaction's records between offsets %" PRId64
+                " and %" PRId64
+                " will become duplicates. See oncesink-guarantee(7), 'Skipped transaction markers'",
+                row->topic, row->partition, partition->log[OFFSET_LAST_STABLE],
+                partition->log[OFFSET_LOG_END] - 1);
         }
     }
     return hanging;

@@ -143,11 +143,12 @@ static bool refuse_untold(const struct config *config, const struct listed_offse
     return err_set(
         err, ERR_DECISION, 0,
         "output '%s'[%" PRId32 "] has a transaction at offset %" PRId64
-        " that doesn't end, and no header shows which producer began it. If the transaction is "
-        "another program's, wait for its end, then start the job. Otherwise the transaction hangs, "
-        "and its records may be committed: save them with a read_uncommitted consumer, abort the "
-        "transaction, and start the job. When the job has caught up, produce the saved records "
-        "that read_committed consumers still lack. To abort it: %s",
+        " that doesn't end, and the job cannot determine its producer. If another program began "
+        "the transaction, wait for its end, then start the job. Otherwise the transaction hangs. "
+        "Its producer may have committed it, so aborting it could lose records. In that case: (1) "
+        "save the records with a read_uncommitted consumer; (2) abort the transaction; (3) start "
+        "the job; (4) when the job has caught up, produce the saved records that read_committed "
+        "consumers still lack. The command for step 2: %s",
         stable->topic, stable->partition, stable->offset,
         config_tools_abort(config, SIDE_OUTPUTS, stable->topic, stable->partition, stable->offset)
             .text);
@@ -173,7 +174,8 @@ bool markers_group_outwait(const struct markers_group *group, const struct ledge
         }
         err_set(err, ERR_TEMPORARY, 0,
                 "output '%s'[%" PRId32 "]: nothing is sent until the transaction at offset %" PRId64
-                " has ended, since no header shows which producer began it",
+                " has ended. The transaction may belong to another process of this job: its "
+                "records have no header that names their producer",
                 stable.topic, stable.partition, stable.offset);
         if (!wait_pause(&wait, MARKERS_PAUSE_MS, err)) {
             return false;

@@ -309,8 +309,10 @@ static bool search_check_decided(const struct pattern_search *search, struct err
     }
     ok = names.size == 0 ||
          err_set(err, ERR_DECISION, 0,
-                 "so far this job has skipped topics that are named like an output. Add each of "
-                 "these to input.topics to read it, or to input.topics.exclude: %s",
+                 "the job has so far skipped some topics that match input.topics, because their "
+                 "names look like names of its output topics. To read one of these topics, add its "
+                 "name to input.topics. To keep skipping the topic, add its name to "
+                 "input.topics.exclude. The topics are: %s",
                  names.at);
     buffer_deinit(&names);
     return ok;
@@ -327,11 +329,11 @@ static bool patterns_check_count(const struct config *config, const struct strli
     }
 
     return inputs + outputs <= TOPICS_MAX ||
-           err_set(
-               err, ERR_DECISION, 0,
-               "input.topics finds %zu topics; with their outputs these are more than the %d that "
-               "a job may have: set input.topics.exclude, or divide the topics among several jobs",
-               inputs, TOPICS_MAX);
+           err_set(err, ERR_DECISION, 0,
+                   "input.topics finds %zu topics, but a job may have at most %d topics, input and "
+                   "output topics together. Leave some topics out with input.topics.exclude, or "
+                   "divide the topics among several jobs",
+                   inputs, TOPICS_MAX);
 }
 
 bool patterns_search(struct config *config, rd_kafka_t *admin, struct ledger *ledger,

@@ -71,14 +71,15 @@ bool positions_check_end(const struct topics *topics, const struct output *outpu
         return false;
     }
     return !is_exact ||
-           err_set(err, ERR_DECISION, 0,
-                   "output '%s'[%" PRId32 "] has records from offset %" PRId64
-                   " on that this ledger doesn't know: the ledger is an old copy, or somebody else "
-                   "writes there, which output.provenance=positions doesn't allow. If there is a "
-                   "newer ledger, start with that one. Otherwise, to allow other producers, set "
-                   "output.provenance = headers, or set both output.provenance = none and "
-                   "delivery.mode = transactional",
-                   output->topic, output->partition, output->place);
+           err_set(
+               err, ERR_DECISION, 0,
+               "output '%s'[%" PRId32
+               "] has records that the ledger doesn't know, starting at offset %" PRId64
+               ". If this ledger is an old copy, start the job with the newest ledger. Otherwise "
+               "another producer writes to the partition, which output.provenance=positions "
+               "doesn't allow. To allow other producers, set output.provenance = headers, or set "
+               "both output.provenance = none and delivery.mode = transactional",
+               output->topic, output->partition, output->place);
 }
 
 /* ---- the batch in doubt ---- */
@@ -133,10 +134,11 @@ static bool refuse_count(const struct topics *topics, const struct output *outpu
     return err_set(
         err, ERR_DECISION, 0,
         "output '%s'[%" PRId32 "] has records below offset %" PRId64
-        " that aren't those of the interrupted batch %" PRId64
-        ": this ledger is an old copy, a request came late, or somebody else writes there, which "
-        "output.provenance=positions doesn't allow. If there is a newer ledger, start with that "
-        "one. If not, stop the other producer, and say whether the batch arrived: %s",
+        " that don't match the interrupted batch %" PRId64
+        ". If this ledger is an old copy, start the job with the newest ledger. Otherwise a "
+        "produce request came late, or another producer writes to the partition "
+        "(output.provenance=positions doesn't allow that). Stop any other producer. Then choose "
+        "'delivered' (may lose records) or 'missing' (may duplicate records) in: %s",
         output->topic, output->partition, output->there, topics->active->plan.number,
         advice_command("resolve --output %s[%" PRId32 "] --assume delivered|missing", output->topic,
                        output->partition)
@@ -175,10 +177,11 @@ bool positions_check_gaps(struct topics *topics, struct err *err)
         if (output->has_gap && positions_apply(topics, output->topic)) {
             output->place = output->next; /* what stands between is no part of a later batch */
             ok = err_set(err, ERR_DECISION, 0,
-                         "output '%s'[%" PRId32 "] has other records beside those of batch %" PRId64
-                         ": somebody else writes there, which output.provenance=positions doesn't "
-                         "allow, or a late request has duplicated a part of the batch. The whole "
-                         "batch was delivered. Stop the other producer, then start again",
+                         "output '%s'[%" PRId32 "] has received all records of batch %" PRId64
+                         ", but also unexpected records. Either a delayed produce request has "
+                         "duplicated a part of the batch, or another producer writes to the "
+                         "partition, which output.provenance=positions doesn't allow. Stop any "
+                         "other producer, then start the job again",
                          output->topic, output->partition, topics->active->plan.number);
         }
     }

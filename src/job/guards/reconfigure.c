@@ -70,9 +70,10 @@ static bool reconfigure_note_tables(struct runtime *runtime, const char *name, s
     if (moves) {
         const struct ledger_setting note = {.name = NOTE_OTHER_TABLES, .value = (char[]){"yes"}};
 
-        log_notice("%s has changed since the last start. The job continues at its offsets, and "
-                   "moves no earlier rows",
-                   name);
+        log_notice(
+            "%s has changed since the last start. The job continues at its offsets, so the change "
+            "applies only to further records: the job moves no earlier rows to another table",
+            name);
         ok = ledger_note_settings(runtime->ledger, &note, 1, clock_wall_ms(&runtime->clock), err);
     }
     ledger_inputs_deinit(&inputs);
@@ -204,8 +205,9 @@ bool reconfigure_end_batch(struct recovery *recovery, struct err *err)
             batch_cut_set_aside(batch, r, until);
         }
     }
-    log_notice("the settings have changed: batch %" PRId64
-               " is cut down to the records that were already committed",
+    log_notice("the settings have changed, so the unfinished batch %" PRId64
+               " keeps only the records that were already committed. The job copies the remaining "
+               "records in later batches, with the new settings",
                batch->number);
     return runtime_transaction(recovery->runtime, reconfigure_store_batch, recovery, err);
 }

@@ -123,8 +123,9 @@ static void start_advise_move(const struct job *job)
             start_restart_cost(job), advice_command("restart-from-beginning").text);
     } else if (move == MOVE_RESTART_WITH_LESS) {
         log_warning(NO_EFFECT
-                    ". The job continues at its offsets. The command restart-from-beginning would "
-                    "move the job, but that command %s. Records that are older, or that Kafka has "
+                    ". The job continues at its offsets. To start over at the new input.start, you "
+                    "could use the recovery tool's command restart-from-beginning, but that "
+                    "command %s. Records before the new input.start, and records that Kafka has "
                     "deleted, wouldn't be read again",
                     start_restart_cost(job));
     } else if (move == MOVE_SKIP) {

@@ -210,8 +210,9 @@ static bool tell_attempt(struct reader *reader, const size_t *failed, size_t cou
         log_notice("batch %" PRId64 " begins again: input %s", reader->active->plan.number, names);
         return true;
     }
-    log_warning("batch %" PRId64 ": input %s: nothing came within %" PRId64 " ms (failure %" PRId64
-                " of %" PRId64 " allowed); reading on with a fresh consumer",
+    log_warning("batch %" PRId64 ": input %s: nothing came within %" PRId64
+                " ms from the brokers (failure %" PRId64 " of %" PRId64
+                " allowed); the job tries again with a new Kafka consumer",
                 reader->active->plan.number, names, waited_ms, failures, limits.failures_max);
     return note(reader, EVENT_ATTEMPT, err,
                 "input %s: nothing came within %" PRId64 " ms, failure %" PRId64 " of %" PRId64
@@ -253,9 +254,9 @@ static bool tell_failure(struct reader *reader, struct err *err)
     rest_ms = rest_ms > 0 ? rest_ms : 0;
     name_readings(reader, resting, count, names, sizeof(names));
     free(resting);
-    log_error("batch %" PRId64 " failed: input %s: nothing came within %" PRId64 " ms in %" PRId64
-              " attempts (task.max.failures); the batch is kept and begins again "
-              "in %" PRId64 " ms",
+    log_error("batch %" PRId64 " failed: input %s: nothing came within %" PRId64
+              " ms from the brokers, in %" PRId64 " attempts (task.max.failures). The job skips no "
+              "record, and tries the batch again in %" PRId64 " ms",
               reader->active->plan.number, names, waited_ms, limits.failures_max, rest_ms);
     return note(reader, EVENT_FAILURE, err,
                 "batch %" PRId64 " failed: input %s: nothing came within %" PRId64 " ms in %" PRId64

@@ -114,7 +114,8 @@ void topic_pause_add_group(struct topics *topics, const struct strlist *group,
     }
     topics_find_pause(topics, why->topic)->cause = TOPIC_PAUSE_FOR_TABLE;
     err_set(&waits, ERR_DECISION, 0,
-            "it waits for '%s': both topics fill the same table, or tables that foreign keys link",
+            "this topic waits for the paused topic '%s', because both topics fill the same table, "
+            "or fill tables that a foreign key links",
             why->topic);
     for (size_t i = 0; i < group->count; i++) {
         if (!topics_is_paused(topics, group->items[i])) {

@@ -44,12 +44,11 @@ static bool refuse_cut(const struct topics *topics, const char *topic, int32_t p
     const char *if_missing = ". If the topic is deleted for good, create it again with the same "
                              "number of partitions: the next start then prints what to do";
 
-    return err_set(
-        err, ERR_DECISION, 0,
-        "%s. The other inputs can't go on without this topic: later records of '%s'[%" PRId32
-        "] are delivered already%s",
-        topic_pause_why(topics, topic), topic, partition,
-        topics_is_there(topics, topic) ? "" : if_missing);
+    return err_set(err, ERR_DECISION, 0,
+                   "%s. The job cannot pause only this topic and continue with the other inputs, "
+                   "because later records of '%s'[%" PRId32 "] are delivered already%s",
+                   topic_pause_why(topics, topic), topic, partition,
+                   topics_is_there(topics, topic) ? "" : if_missing);
 }
 
 /* *cut_out: set if the range has become shorter. */

@@ -57,9 +57,9 @@ static void until_end_lower_goals(struct planner *planner, const struct listed_o
         if (!is_held && at_time[i].is_held) {
             is_held = true;
             log_warning("--end-time isn't reached in '%s'[%" PRId32
-                        "]: a transaction is open at %" PRId64
-                        ", so this run ends there. For the remaining records, run the job again "
-                        "when the transaction has ended",
+                        "]: a transaction is open at offset %" PRId64
+                        ", so this run reads the partition only up to that offset. To get the "
+                        "remaining records, run the job again when the transaction has ended",
                         goal->topic, goal->partition, wanted);
         }
         /* A member's ledger doesn't know where the job is. */

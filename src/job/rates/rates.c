@@ -29,10 +29,10 @@ static void warn_of_first_batch(const struct planner *planner)
         return;
     }
     if (!plan_has_caps(config)) {
-        log_warning(
-            "the first batch of this new ledger takes all available records%s: back-pressure needs "
-            "two batches to measure a rate. To limit those batches, set backpressure.initial.rate",
-            most);
+        log_warning("the first batch of this new ledger takes all available records%s, without a "
+                    "rate limit, because back-pressure needs two batches to measure a rate. To "
+                    "limit the first two batches, set backpressure.initial.rate",
+                    most);
     } else if (!config->first_batch_capped) {
         log_warning("the first batch of this new ledger takes all available records%s, whatever "
                     "rate.max.per.partition says (rate.first.batch = unlimited). To limit that "
@@ -83,14 +83,15 @@ static void warn_of_uncapped(const struct planner *planner)
         }
     }
     if (count > 0 && plan_has_caps(config)) {
-        log_warning("rate.max.per.partition leaves %" PRId64 " partitions out ('%s'[%" PRId32
-                    "] for example). In a batch with capped partitions, the job reads only "
-                    "rate.min.per.partition = %" PRId64
-                    " records from each%s. Add *=N to rate.max.per.partition to give these "
-                    "partitions a cap, "
-                    "or *=0 for no limit",
-                    count, topic, partition, config->rate_min_per_partition,
-                    config->backpressure ? " until back-pressure has a rate" : "");
+        log_warning(
+            "rate.max.per.partition has no entry for %" PRId64
+            " partitions (for example '%s'[%" PRId32
+            "]). In each batch that also reads partitions with a limit, the job reads only "
+            "rate.min.per.partition = %" PRId64
+            " records from each partition without an entry%s. Add *=N to rate.max.per.partition to "
+            "give these partitions N records/s, or *=0 for no limit",
+            count, topic, partition, config->rate_min_per_partition,
+            config->backpressure ? " until back-pressure has a rate" : "");
     }
 }
 
@@ -104,10 +105,10 @@ static void warn_of_never(const struct config *config)
 
         if (config->rate_min_per_partition == 0 && interval_ms > 0 && cap > 0 &&
             (double)interval_ms / 1000.0 * (double)cap < 1) {
-            log_warning("a cap of %" PRId64
-                        " records/s is less than a record in batch.interval.ms = %" PRId64
-                        ", and rate.min.per.partition is 0: partitions with this cap are never "
-                        "read. Raise the cap, or rate.min.per.partition",
+            log_warning("a cap of %" PRId64 " records/s in rate.max.per.partition allows less than "
+                        "one record per batch (batch.interval.ms = %" PRId64
+                        "), and rate.min.per.partition is 0. So partitions with this cap are never "
+                        "read. Raise the cap, or raise rate.min.per.partition",
                         cap, interval_ms);
             return;
         }
@@ -222,7 +223,8 @@ void rates_count(const struct planner *planner, struct ledger_settlement *settle
 
     if (rates_is_stale(planner, &planner->estimate, planner->active->plan.started_ms)) {
         log_notice("the estimated rate of %" PRId64 " records/s is %" PRId64
-                   " ms old and dropped: more than backpressure.state.max.age.ms = %" PRId64,
+                   " ms old, which is more than backpressure.state.max.age.ms = %" PRId64
+                   ". So back-pressure drops the estimate, and measures the rate again",
                    planner->estimate.published,
                    planner->active->plan.started_ms - planner->estimate.time_ms,
                    config->rate_state_max_age_ms);

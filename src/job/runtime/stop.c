@@ -128,8 +128,8 @@ static void stop_take(struct stop *stop, const char *what, const char *name)
         log_notice("%s%s: stopping at once", what, name);
         return;
     }
-    log_notice("%s%s: finishing the batch under way, then stopping; at once with a second "
-               "signal, or after %" PRId64 " ms (shutdown.timeout.ms)",
+    log_notice("%s%s: finishing the batch under way, then stopping. The job stops at once if it "
+               "gets a second signal, or if %" PRId64 " ms have passed (shutdown.timeout.ms)",
                what, name, stop->timeout_ms);
 }
 

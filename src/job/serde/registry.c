@@ -196,8 +196,8 @@ static bool refusal_judge(const struct registry *registry, const struct asking *
                        (int)address.size, address.at, asking->path, said);
     }
     return err_set(err, ERR_SETTINGS, 0,
-                   "%.*s doesn't answer as a schema registry does (%s to %s): look at "
-                   "schema.registry.url",
+                   "%.*s doesn't answer as a schema registry does: it has returned the HTTP status "
+                   "%s for the path %s. Check schema.registry.url",
                    (int)address.size, address.at, said, asking->path);
 }
 

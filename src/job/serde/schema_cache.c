@@ -145,11 +145,11 @@ static bool rules_allow_writing(const struct registry_schema *registered, struct
     }
     rule = rule_find(registered, (struct rule_wanted){"domainRules", "WRITE", false});
     return rule == NULL ||
-           err_set(
-               err, ERR_CONTENT, 0,
-               "the latest schema has the condition '%s', and Oncesink doesn't run schema rules. "
-               "Check the condition in the SQL, and register the schema with that rule disabled",
-               rule);
+           err_set(err, ERR_CONTENT, 0,
+                   "the latest schema has the condition rule '%s', and Oncesink doesn't run schema "
+                   "rules. Make the job's SQL enforce that condition. Then register the schema "
+                   "again, with the rule disabled",
+                   rule);
 }
 
 /* ---- by name ---- */
@@ -222,13 +222,13 @@ static bool lookup_compare(const struct lookup *lookup, struct err *err)
         return true;
     }
     command = registry_forget_command(registry);
-    err_set(
-        err, ERR_DECISION, 0,
-        "the schema registry has another schema for %s than the ledger has kept: was it recreated? "
-        "A record doesn't show which of the two schemas it uses. If unread records were written "
-        "with the old schema, give the registry its old schemas back, with their ids. If all were "
-        "written with the new one, let the ledger forget the old ones, then start again: %s",
-        lookup->key, command);
+    err_set(err, ERR_DECISION, 0,
+            "the schema registry's schema for %s differs from the schema that the ledger has "
+            "stored. The registry may have been recreated. If any unread record was written with "
+            "the old schema, restore the registry's old schemas, with their ids. If all unread "
+            "records use the new schema, delete the ledger's stored schemas with this command, "
+            "then start the job again: %s",
+            lookup->key, command);
     free(command);
     return false;
 }
@@ -293,8 +293,9 @@ static bool lookup_run(struct lookup *lookup, struct named_schema *named, struct
     if (rule != NULL && lookup->schemas->refuses_rules) {
         err_set(err, ERR_SETTINGS, 0,
                 "schema %s of '%s' has the rule '%s', and Oncesink doesn't run schema rules, so "
-                "the table would get encrypted fields as they are in Kafka. Name those fields in "
-                "output.table.exclude. To store them encrypted, set: output.table.exclude =",
+                "encrypted fields would reach the table still encrypted. To leave these fields "
+                "out, name them in output.table.exclude. To store them encrypted, give that "
+                "setting an empty value, that is, set: output.table.exclude =",
                 named->id, named->topic, rule);
         return err_about(err, named->topic);
     }

@@ -106,12 +106,14 @@ static bool serde_load(struct serde *serde, enum part part, struct err *err)
         return err_wrap(err, "%s.format", PART_NAMES[part]);
     }
     outer = format->message != NULL ? NULL : schema_outer_message(serde->fixed[part], &first);
-    return outer == NULL || err_set(err, ERR_SETTINGS, 0,
-                                    "%s.format names no message, and the file's first one, %s, is "
-                                    "a part of %s. Name the records' message after a '#'. If that "
-                                    "isn't %s, set: %s.format = protobuf:%.*s#%s",
-                                    PART_NAMES[part], first, outer, first, PART_NAMES[part],
-                                    format->file_size, format->file, outer);
+    return outer == NULL ||
+           err_set(err, ERR_SETTINGS, 0,
+                   "%s.format doesn't name a Protobuf message, and the file's first message, %s, "
+                   "is used inside the message %s. Add '#' and the name of the records' message to "
+                   "the setting. If the records are of the type %s, add that name. For the outer "
+                   "message, set: %s.format = protobuf:%.*s#%s",
+                   PART_NAMES[part], first, outer, first, PART_NAMES[part], format->file_size,
+                   format->file, outer);
 }
 
 bool serde_open(const struct config *config, struct ledger *ledger, struct runtime *runtime,
@@ -240,7 +242,8 @@ static void add_guess(bool is_avro, enum part part, struct bytes raw, struct err
 
     if (framing_is_likely(raw.at, (size_t)raw.size)) {
         err_set(err, cause.kind, 0,
-                "%s; if it begins with the id of a schema registry, %s.format = registry reads it",
+                "%s. The data seems to begin with a schema registry's id. If the producer uses a "
+                "schema registry, set %s.format = registry",
                 cause.text, PART_NAMES[part]);
     } else if (is_avro && begins_with(raw, "Obj\1")) {
         err_set(err, cause.kind, 0,

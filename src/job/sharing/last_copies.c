@@ -189,10 +189,10 @@ bool last_copies_refuse(const struct copied_input *input, struct err *err)
 {
     return err_set(
         err, ERR_DECISION, 0,
-        "input '%s' is another topic than the one that was read: partition %" PRId32
-        " doesn't have the record that was copied from offset %" PRId64
-        ". It was deleted and recreated, and the offsets in the outputs' headers mean nothing "
-        "in it. To read it from its beginning, stop all processes of the job, then: %s",
+        "input '%s' is another topic than the one that was read: the topic was deleted and "
+        "recreated. Partition %" PRId32
+        " no longer has the record that the job copied from offset %" PRId64
+        ". To read the topic from its beginning, stop all processes of the job, then run: %s",
         input->topic, input->partition, input->next - 1,
         advice_command("forget --input %s", input->topic).text);
 }

@@ -53,12 +53,12 @@ static void membership_warn_if_outside(struct job *job)
     if (members_are_without_us(job) && now_ms - job->members.outside_told_ms >= OUTSIDE_TOLD_MS) {
         job->members.outside_told_ms = now_ms;
         log_warning(
-            "the group '%s' hasn't taken this process in; trying again. Brokers refuse three "
-            "things: a session.timeout.ms (%" PRId64
-            ") below their group.min.session.timeout.ms (by default 6000) or above their "
-            "group.max.session.timeout.ms (1800000); a user who may not read the group; and a "
-            "group of another kind, such as a share group. The brokers may also be down, or wait "
-            "for a process that has just died. With debug = cgrp the log says more",
+            "the group '%s' hasn't taken this process in as a member; trying again. The brokers "
+            "may be down, or may wait for a process that has just died. If this lasts, check that "
+            "session.timeout.ms (%" PRId64
+            ") is between the brokers' group.min.session.timeout.ms and "
+            "group.max.session.timeout.ms, that the job's user may read the group, and that the "
+            "group isn't of another type, such as a share group. For details, set debug = cgrp",
             config->group_id, config->session_timeout_ms);
     }
 }
@@ -106,11 +106,12 @@ static bool membership_serve(struct job *job, struct err *err)
            clock_monotonic_ms() < end_ms) {
         loop_sleep(&job->runtime.loop, COPY_PAUSE_MS);
     }
-    return is_proved &&
-           err_set(err, ERR_DECISION, err->cause,
-                   "another process runs with a copy of this ledger (%s), and has taken this "
-                   "process's place in the group '%s'; delete the ledger here: nothing is lost",
-                   config->ledger_path, config->group_id);
+    return is_proved && err_set(err, ERR_DECISION, err->cause,
+                                "another process runs with a copy of this ledger (%s), and has "
+                                "replaced this process in the consumer group '%s'. Each process of "
+                                "a shared job needs a ledger of its own. So delete the ledger of "
+                                "this process, then start this process again: no record is lost",
+                                config->ledger_path, config->group_id);
 }
 
 /* A rebalance ends the batch under way. */

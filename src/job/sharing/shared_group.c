@@ -73,12 +73,12 @@ static bool refuse_moved(const struct recovery *recovery, const struct group_off
     char *moved = all != NULL ? list_moved(recovery, all, recovery->topics->inputs.count)
                               : list_moved(recovery, item, 1);
 
-    err_set(
-        err, ERR_DECISION, 0,
-        "somebody else has set offsets in group '%s'. Stop all processes of the job. To continue "
-        "where the job was: %s. To continue at the offsets that are set now: %s. These are: %s",
-        config->group_id, advice_command("reconcile --to-last-copied --yes").text,
-        advice_command("reconcile --yes").text, moved == NULL ? "" : moved);
+    err_set(err, ERR_DECISION, 0,
+            "somebody else has set offsets in group '%s'. Stop all processes of the job. To "
+            "continue where the job was, run: %s. To continue at the changed offsets, which may "
+            "skip or duplicate records, run: %s. The changed offsets are: %s",
+            config->group_id, advice_command("reconcile --to-last-copied --yes").text,
+            advice_command("reconcile --yes").text, moved == NULL ? "" : moved);
     free(moved);
     free(all);
     return false;
@@ -145,7 +145,8 @@ bool members_refuse_batch(struct recovery *recovery, struct err *err)
     return recovery->active->phase != PHASE_IN_DOUBT ||
            err_set(err, ERR_DECISION, 0,
                    "batch %" PRId64
-                   " was begun without group.share, and isn't settled: finish it first: %s%s",
+                   " was begun without group.share, and is unfinished. Before you start the job "
+                   "with group.share = true, finish the batch with this command: %s%s",
                    recovery->active->plan.number,
                    advice_command("--until-end --set group.share=false").text,
                    recovery->active->plan.is_staged ? ". If that says that several processes share "

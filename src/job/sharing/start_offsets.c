@@ -201,11 +201,12 @@ static bool unmarked_refuse(const struct unmarked *unmarked, const struct ledger
     if (has_no_copies && input->next_offset != input->first_offset) {
         return err_set(
             err, ERR_DECISION, 0,
-            "group '%s' has no offset for '%s'[%" PRId32 "] any more. The job was at %" PRId64
-            " or further, and the outputs don't show the exact offset. Kafka forgets the offsets "
-            "of a group that has had no member for offsets.retention.minutes. Stop all processes "
-            "of the job, and set the offsets to where the job was (kafka-consumer-groups "
-            "--reset-offsets): else records come twice. Then: %s",
+            "group '%s' has no offset for '%s'[%" PRId32
+            "] any more (Kafka forgets the offsets of an empty group after "
+            "offsets.retention.minutes). The job had reached at least offset %" PRId64
+            ", but the outputs don't show the exact offset. Stop all processes of the job. Set the "
+            "group's offsets to where the job was (kafka-consumer-groups --reset-offsets): lower "
+            "offsets duplicate records, and higher offsets skip records. Then run: %s",
             config->group_id, input->topic, input->partition, input->next_offset,
             advice_command("reconcile --yes").text);
     }
@@ -213,11 +214,12 @@ static bool unmarked_refuse(const struct unmarked *unmarked, const struct ledger
         return err_set(
             err, ERR_DECISION, 0,
             "group '%s' has no offset for '%s'[%" PRId32
-            "], and the outputs don't show whether the job has read it. Kafka forgets the offsets "
-            "of a group that has had no member for offsets.retention.minutes. Stop all processes "
-            "of the job. If the topic was deleted and recreated: %s. Otherwise, if the job has run "
-            "before, set the offsets to where the job was (kafka-consumer-groups --reset-offsets): "
-            "else records come twice. Then, or if this is its first start: %s",
+            "], and the outputs don't show whether the job has read that partition. Kafka forgets "
+            "the offsets of an empty group after offsets.retention.minutes. Stop all processes of "
+            "the job. If the topic was deleted and recreated, run: %s. Otherwise, if the job has "
+            "run before, set the group's offsets to where the job was (kafka-consumer-groups "
+            "--reset-offsets), or records will be duplicated. After you have set the offsets, or "
+            "if the job is new, run: %s",
             config->group_id, input->topic, input->partition,
             advice_command("forget --input %s", input->topic).text,
             advice_command("reconcile --yes").text);
@@ -225,10 +227,10 @@ static bool unmarked_refuse(const struct unmarked *unmarked, const struct ledger
     return err_set(
         err, ERR_DECISION, 0,
         "group '%s' has no offset for '%s'[%" PRId32
-        "] any more, and the outputs' last records don't show how far it was copied. Kafka forgets "
-        "the offsets of a group that has had no member for offsets.retention.minutes. Stop all "
-        "processes of the job. To search all records of the outputs: %s. If that finds no offset, "
-        "set the offset yourself (kafka-consumer-groups --reset-offsets), then: %s",
+        "] any more (Kafka forgets the offsets of an empty group after offsets.retention.minutes). "
+        "The outputs' last records don't show where the job was. Stop all processes of the job. To "
+        "search the whole outputs for the offset, run: %s. If the search finds no offset, set the "
+        "group's offset to where the job was (kafka-consumer-groups --reset-offsets), then run: %s",
         config->group_id, input->topic, input->partition,
         advice_command("reconcile --to-last-copied --yes").text,
         advice_command("reconcile --yes").text);
@@ -251,15 +253,15 @@ static bool unmarked_check_copy(const struct unmarked *unmarked, size_t index, s
                                                           : last_copies_refuse(copy, err);
     }
     return copy->proof != COPIES_UNPROVED || is_in_ledger ||
-           err_set(
-               err, ERR_DECISION, 0,
-               "group '%s' has no offset for '%s'[%" PRId32
-               "], and the last record that was copied isn't at offset %" PRId64
-               " any more. Stop all processes of the job. If the topic was deleted and recreated, "
-               "read it from its beginning (%s). If the topic was only compacted: %s",
-               config->group_id, input->topic, input->partition, copy->next - 1,
-               advice_command("forget --input %s", input->topic).text,
-               advice_command("reconcile --to-last-copied --yes").text);
+           err_set(err, ERR_DECISION, 0,
+                   "group '%s' has no offset for '%s'[%" PRId32
+                   "], and the record that the job copied last from that partition isn't at offset "
+                   "%" PRId64 " any more. Stop all processes of the job. If the topic was deleted "
+                   "and recreated, read the topic from its beginning (%s). If "
+                   "compaction has removed the record, continue after that offset: %s",
+                   config->group_id, input->topic, input->partition, copy->next - 1,
+                   advice_command("forget --input %s", input->topic).text,
+                   advice_command("reconcile --to-last-copied --yes").text);
 }
 
 static bool unmarked_report(const struct unmarked *unmarked, const char *what, size_t count,

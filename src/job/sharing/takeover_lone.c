@@ -98,7 +98,8 @@ static bool check_whole(const struct recovery *recovery, const struct group_offs
             return err_set(
                 err, ERR_DECISION, 0,
                 "a process without group.share has sent only a part of its batch %" PRId64
-                ". Finish that first, with its ledger (%.12s): %s",
+                ". That batch must be finished before the job can be shared. On the machine that "
+                "has that process's ledger (id %.12s), run: %s",
                 items[i].text.batch, items[i].text.uuid,
                 advice_command("--until-end --set group.share=false").text);
         }

@@ -304,9 +304,10 @@ static bool marks_commit(struct recovery *recovery, const struct group_offset *i
     if (*answer_out != MEMBERSHIP_UNCLEAR) {
         return true;
     }
-    log_notice("committing the job's offsets: %s; joining the group again, so that brokers refuse "
-               "a late copy of that request",
-               trouble.text);
+    log_notice(
+        "the job doesn't know whether its offsets were committed: %s. This process is joining the "
+        "group again, so that the brokers refuse the commit request if it arrives late",
+        trouble.text);
     group_assignment_deinit(&recovery->topics->assignment);
     return membership_rejoin(membership, err);
 }

@@ -119,15 +119,16 @@ static bool pipeline_check_settings(const struct config *config, const char *fil
                        shape->tables[0].name);
     }
     if (shape->table_count == 0 && config->database != NULL && config->output_table == NULL) {
-        return err_set(err, ERR_SETTINGS, 0,
-                       "%s: no statement inserts into output.database: write INSERT INTO db.TABLE "
-                       "(COLUMN, …), or leave the setting out",
-                       file);
+        return err_set(
+            err, ERR_SETTINGS, 0,
+            "%s: output.database is set, but no SQL statement inserts into that database. Write "
+            "INSERT INTO db.TABLE (COLUMN, …), or remove the setting output.database",
+            file);
     }
     if (config->on_bad_record == ON_BAD_RECORD_KEEP && !pipeline_can_keep(config, pipeline)) {
         return err_set(err, ERR_SETTINGS, 0,
                        "%s: on.bad.record = keep is for jobs that fill only tables, and this SQL "
-                       "%s: use set-aside",
+                       "%s. Set on.bad.record = set-aside instead",
                        file, pipeline_sends(pipeline) ? "inserts into output" : "fills none");
     }
     return !pipeline_sends(pipeline) || config_topics_check_sending(config, err);
@@ -164,8 +165,9 @@ bool pipeline_open(const struct config *config, struct ledger *ledger, int64_t w
 
     if (ok && config->output_table == NULL && !runs_over_batches(text)) {
         ok = err_set(err, ERR_SETTINGS, 0,
-                     "%s: no statement runs over a batch, so the batch's records would be lost. To "
-                     "send records, write INSERT INTO output",
+                     "%s: the SQL has no statement other than CREATE, so the job would read the "
+                     "input records and write them nowhere. To send records to a topic, add an "
+                     "INSERT INTO output statement",
                      source.file);
     }
     ok = ok && pipeline_compile(config, &source, ledger, wall_ms, pipeline_out, err);
@@ -331,8 +333,8 @@ static void warn_of_framing(const struct batch_run *run)
             framing_is_likely(input->value.at, (size_t)input->value.size)) {
             char *name = bad_records_name(run, run->asides[i].record);
 
-            log_warning("the SQL sets %s aside as a bad record. Its value begins with a schema "
-                        "registry's id: value.format = registry reads it",
+            log_warning("the SQL sets %s aside as a bad record. The record's value begins with a "
+                        "schema registry's id. To decode such values, set value.format = registry",
                         name);
             free(name);
             is_said = true;

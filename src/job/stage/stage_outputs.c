@@ -39,8 +39,9 @@ static bool refuse_partition(const struct staging *staging, const struct outbox_
     const char *topic = staging->job->active.outbox.topics[record->topic];
 
     return err_set(err, ERR_DECISION, 0,
-                   "a row for output names partition %" PRId32 " of '%s', which has %" PRId32
-                   ": correct the SQL, or add partitions: %s",
+                   "the SQL has inserted a row into output for partition %" PRId32
+                   " of topic '%s', but the topic's partition count is only %" PRId32
+                   ". Fix the SQL, or add partitions: %s",
                    record->partition, topic, count,
                    config_tools_partitions(staging->job->runtime.config, SIDE_OUTPUTS, topic, count,
                                            record->partition + 1)

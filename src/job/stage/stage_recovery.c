@@ -78,15 +78,15 @@ static bool judge_lost(const struct job *job, size_t first, struct err *err)
     bool always = batch->definition.on_data_loss == ON_DATA_LOSS_CONTINUE;
 
     if (!always && !is_loss_accepted(job)) {
-        return err_set(
-            err, ERR_DECISION, 0,
-            "batch %" PRId64
-            " is in doubt (it may be partly delivered), and can't be finished: %zu of its output "
-            "records need input records that are gone from Kafka, first '%s'[%d] offset %" PRId64
-            ". To continue without these output records: %s; with on.data.loss=continue the job "
-            "never stops for this",
-            batch->number, outbox->lost, topic, (int)range->partition, record->offset,
-            advice_command("accept-loss").text);
+        return err_set(err, ERR_DECISION, 0,
+                       "batch %" PRId64
+                       " is in doubt (it may be partly delivered), and can't be finished: %zu of "
+                       "its output records need input records that are gone from Kafka (the first "
+                       "is '%s'[%d] offset %" PRId64
+                       "). To continue without these output records, run: %s. To always continue "
+                       "after such a loss, set on.data.loss=continue",
+                       batch->number, outbox->lost, topic, (int)range->partition, record->offset,
+                       advice_command("accept-loss").text);
     }
     log_warning("batch %" PRId64 ": %zu output records can't be sent, since the input records that "
                 "they need are gone; going on without them (%s)",

@@ -139,8 +139,9 @@ static bool resending_check_losses(const struct resending *it, struct err *err)
     }
     err_set(
         &loss, ERR_DECISION, 0,
-        "the job's previous ledger was lost, and the job may not have sent the dead letters of %zu "
-        "records, first '%s'[%d] offset %" PRId64 ", and %s",
+        "the job's previous ledger was lost, so the dead letters of %zu records may not have been "
+        "sent. To send them, the job must read these records again. The first record is '%s'[%d] "
+        "offset %" PRId64 ", but %s",
         count, first->topic, (int)first->partition, first->offset,
         definition_find_input(&it->retry->from.definition, first->topic) < 0
             ? "that topic is paused or not in input.topics (fix that, and no dead letter is lost)"

@@ -328,8 +328,10 @@ static void warn_of_pace(struct job *job, const struct ledger_settlement *row)
         return;
     }
     log_warning("a batch of fetch.max.records = %" PRId64
-                " records takes %.0f ms (at the last batches' %.0f records/s), which should be "
-                "below session.timeout.ms = %" PRId64 "; going on",
+                " records would take %.0f ms at the recent rate of %.0f records/s. That time "
+                "should be below session.timeout.ms = %" PRId64
+                ". The job continues. To end this warning, lower fetch.max.records, or raise "
+                "session.timeout.ms",
                 config->fetch_max_records, (double)config->fetch_max_records * 1000 / rate, rate,
                 config->session_timeout_ms);
 }

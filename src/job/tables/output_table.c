@@ -133,7 +133,8 @@ static bool table_run_write(struct table_run *table_run, struct target *target, 
         run->excess = EXCESS_MEMORY;
         run->last = record;
         return err_set(err, ERR_CONTENT, 0,
-                       "output.table: the rows exceed their share of memory.max.bytes");
+                       "output.table: the rows that wait to be written need more memory than the "
+                       "part of memory.max.bytes that is reserved for rows");
     }
     return true;
 }

@@ -22,10 +22,11 @@ static void catalog_make_deleted_a_field(struct table_def *def, const struct tab
     column->source = FROM_FIELD;
     def->parts[FROM_DELETED] = NULL;
     if (old == NULL || table_def_column(old, column->name, column->name_size, 0) == NULL) {
-        log_notice("%s: this table keeps an earlier release's behaviour (the form deleted-field): "
-                   "its column kafka_deleted gets the records' field of that name, and deletes "
-                   "remove rows. For soft deletes, fill a new table",
-                   def->name);
+        log_notice(
+            "%s: this table keeps the behaviour of the earlier release that first filled it: the "
+            "column kafka_deleted is an ordinary column, filled from the records' field "
+            "kafka_deleted, and a delete removes the row. For soft deletes, fill a new table",
+            def->name);
     }
 }
 

@@ -304,10 +304,10 @@ static bool column_check_reset(const struct table_def *def, const struct column 
     return ok &&
            (!has_values ||
             err_set(err, ERR_DECISION, 0,
-                    "%s: an update that has no key, or changes the key, becomes a new row. That "
-                    "row would lose its value in the excluded column %s. So the copy can't keep "
-                    "that column. If you need its values, first copy them to another table. Run: "
-                    "ALTER TABLE %s DROP COLUMN %s;",
+                    "%s: the job would lose values in the excluded column %s. If an update has no "
+                    "key, or changes the key, the job writes a new row, without the old row's "
+                    "value in that column. So you must drop the column. If you need its values, "
+                    "first copy them to another table. Run: ALTER TABLE %s DROP COLUMN %s;",
                     def->name, column->name, def->root_name, column->sql_name));
 }
 

@@ -192,9 +192,10 @@ bool output_table_check_expired(const struct output_table *table, const struct t
         if (input->began_offset > 0 && strlist_has(&target->topics, input->topic) &&
             topic_lacks_snapshot(targets_find_topic(table->targets, input->topic))) {
             err_set(err, ERR_SETTINGS, 0,
-                    "the first events of '%s'[%d] have expired, and the next ones aren't a "
-                    "snapshot, so the new table %s would lack rows. Let Debezium take a snapshot, "
-                    "unless missing rows are acceptable. Then set: input.start = earliest",
+                    "the first events of '%s'[%d] have expired, and the remaining events don't "
+                    "begin with a snapshot, so the new table %s would lack rows. To get all rows, "
+                    "first let Debezium take a new snapshot; skip this step if missing rows are "
+                    "acceptable. Then set: input.start = earliest",
                     input->topic, (int)input->partition, target->name);
             ok = err_about(err, input->topic);
         }
@@ -216,9 +217,10 @@ static bool target_check_empty(struct target *target, const struct table_catalog
     }
     if (has_rows) {
         err_set(err, ERR_DECISION, 0,
-                "%s has no key, and a snapshot begins again in '%s', so each row would be "
-                "duplicated. If the snapshot has only some rows, or others fill the table too, see "
-                "oncesink-debezium(7), A snapshot without a key. Otherwise run: DELETE FROM %s",
+                "%s has no key and already has rows, so the new snapshot in topic '%s' would "
+                "duplicate these rows. If the snapshot has only some of the rows, or other writers "
+                "fill the table too, first see oncesink-debezium(7), 'A snapshot without a key'. "
+                "Otherwise run: DELETE FROM %s",
                 target->name, target->topics.items[0], target->def->name);
         return target_blame(target, err);
     }

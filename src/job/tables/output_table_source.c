@@ -133,9 +133,10 @@ static bool targets_check_partitioned(const struct targets *targets, struct err 
             return err_set(
                 err, ERR_SETTINGS, 0,
                 "%s: an earlier release has filled this partitioned table, and the job cannot "
-                "determine which key that release used to find rows. If it used only the record's "
-                "key, set output.table.partitioned.key = record. If it used the whole primary key, "
-                "set it to primary. The changelog says how to find out",
+                "determine which key that release used to find rows. If it used the Kafka record's "
+                "key alone, set output.table.partitioned.key = record. If it used the table's "
+                "whole primary key, set output.table.partitioned.key = primary. To find out, "
+                "search the changelog for that setting",
                 def->name);
         }
     }

@@ -31,8 +31,8 @@ bool login_aws(const struct login_settings *settings, struct login_token *token_
     int64_t expires_ms;
     bool done =
         region != NULL || err_set(err, ERR_SETTINGS, 0,
-                                  "in which AWS region is the cluster? bootstrap.servers doesn't "
-                                  "show it: set aws.region, for example eu-central-1");
+                                  "the job cannot determine the cluster's AWS region from "
+                                  "bootstrap.servers. Set aws.region, for example to eu-central-1");
 
     if (done && !aws_token_is_region(region)) {
         done = err_set(err, ERR_SETTINGS, 0,

@@ -90,7 +90,9 @@ bool login_oauth_read(const char *text, int64_t now_ms, struct login_token *toke
     bool good = token != NULL && is_token(token);
 
     if (!good) {
-        err_set(err, ERR_SETTINGS, 0, "there is no token in it: neither a JWT nor an access_token");
+        err_set(err, ERR_SETTINGS, 0,
+                "the response contains no token: expected the token alone (such as a JWT), or JSON "
+                "with the field access_token");
     } else if (strlen(token) > (size_t)TOKEN_KIB_MAX * 1024) {
         good = err_set(err, ERR_SETTINGS, 0, "the token is larger than %d KiB", TOKEN_KIB_MAX);
     } else if (!read_number(root, "expires_in", &life_s) && read_expiry(token, &life_s)) {

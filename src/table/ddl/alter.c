@@ -81,9 +81,10 @@ static void alter_warn_of_null_keys(const struct table_def *def, const struct al
 
         if (column != NULL && !column->is_required) {
             log_notice(
-                "%s: the new key needs the column %s in older rows, too; see oncesink-debezium(7), "
-                "A changed key. If the source's migration gave all older rows the same VALUE, "
-                "first run: UPDATE %s SET %s = VALUE WHERE %s IS NULL",
+                "%s: the table's new key includes the column %s, which may be NULL in older rows. "
+                "These rows need a value before the key is changed: see oncesink-debezium(7), A "
+                "changed key. If the source's migration gave all older rows the same value, put "
+                "that value in place of VALUE, and run: UPDATE %s SET %s = VALUE WHERE %s IS NULL",
                 def->name, column->name, def->postgres.primary_table, column->sql_name,
                 column->sql_name);
         }

@@ -53,8 +53,9 @@ static bool append_check_bytes(const struct table_def *def, const struct column 
         return true;
     }
     return err_set(err, ERR_SETTINGS, 0,
-                   "output.table.rules = append: the column %s of the table %s must take any "
-                   "bytes. Make it a %s, or rename it",
+                   "output.table.rules = append: the job writes raw bytes to the column %s of the "
+                   "table %s, but the column's type can't hold them. Make it a %s. If the column "
+                   "has your own data, rename it instead",
                    column->name, def->name, def->dialect->is_ledger ? "BLOB" : "bytea");
 }
 
@@ -66,8 +67,9 @@ static bool append_check_columns(const struct table_def *def, const struct table
 
     if (!ok && !ddl_add_record_columns(&ddl, def, def->dialect)) {
         err_set(err, ERR_SETTINGS, 0,
-                "output.table.rules = append: the table %s has no room for the kafka_ columns. "
-                "Fill another table",
+                "output.table.rules = append: the job can't add its kafka_ columns, such as "
+                "kafka_raw, to the table %s. The table has too many columns, or a generated column "
+                "already has the name of a kafka_ column. Name another table in output.table",
                 def->name);
     } else if (!ok && !settings->create_columns) {
         char *statement = ddl_statement(&ddl, def, def->name, def->dialect);
@@ -176,9 +178,10 @@ bool append_check_format(const struct config *config, const struct change *chang
         value.at[0] != '\0' || config_row_is_set(config, "value.format")) {
         return true;
     }
-    return err_set(err, ERR_DECISION, 0,
-                   "a value of the topic '%s' begins like a schema registry's id. To get its "
-                   "fields, set value.format = registry and schema.registry.url. To store its "
-                   "bytes, set value.format = %s",
-                   change->topic, config_row("value.format")->fallback);
+    return err_set(
+        err, ERR_DECISION, 0,
+        "a value of the topic '%s' begins with a zero byte, so the value may be in a schema "
+        "registry's format. To store the value's fields in columns, set value.format = registry "
+        "and schema.registry.url. To store the bytes as they are, set value.format = %s",
+        change->topic, config_row("value.format")->fallback);
 }

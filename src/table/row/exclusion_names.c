@@ -133,9 +133,9 @@ static bool path_check_spelling(struct field_map *map, const char *setting, cons
             strcmp(setting, "hash") == 0 && right[0] != '$' && right[strcspn(right, ".,")] == '.';
 
         err_set(err, ERR_DECISION, 0,
-                "output.table.%s has %.200s, which doesn't match the intended field in the topic "
-                "'%s'. An entry is a path from the top of the row, without an index, quotes or a "
-                "comment. In place of that entry, write: %s%.200s",
+                "output.table.%s has %.200s, which is almost the path of a field in the topic "
+                "'%s', but doesn't match that field. A path starts at the top of the row, and has "
+                "no array index, quotes or comment. In place of that entry, write: %s%.200s",
                 setting, path, map->scope.topic, needs_root ? "$." : "", right);
     }
     strlist_deinit(&meant);

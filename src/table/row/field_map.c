@@ -293,8 +293,9 @@ bool field_map_check_table(const struct field_map *map, struct err *err)
     if (map != NULL && def == NULL && map->config->table.create_tables &&
         map->config->table.key == TABLE_KEY_VALUE && map->key_fields.count == 0) {
         return err_set(err, ERR_SETTINGS, 0,
-                       "output.table.key.fields names no field for the topic '%s', whose table is "
-                       "missing: add its key as TABLE.FIELD",
+                       "output.table.key.fields names no field for the topic '%s', so the job "
+                       "can't create that topic's table with a primary key. Add the fields of the "
+                       "table's key to that setting, each as TABLE.FIELD",
                        map->scope.topic);
     }
     for (size_t i = 0; def != NULL && map->may_exclude && i < def->count; i++) {
@@ -466,8 +467,9 @@ static bool field_map_refuse_mixing(const struct field_map *map, const struct ma
     strbuf_list(&line, ", ", "%s:%s", field->name, field->column_name);
     err_set(
         err, ERR_DECISION, 0,
-        "%s: the mapping mixes the field %.100s with another one in the column %s. Rename one "
-        "field to another column, or if both fields mean the same, %s",
+        "%s: the field %.100s and another field would both be written to the column %s, so their "
+        "values would be mixed. Give one of the two fields another column in output.table.rename. "
+        "Or, if both fields mean the same, %s",
         map->def->name, field->name, field->column_name,
         mapping_advice("rename", map->config->table.rename, ERR_TEXT_MAX / 2, "%s", line.at).text);
     buffer_deinit(&line);
@@ -492,11 +494,13 @@ static bool field_map_check_names(struct field_map *map, yyjson_val *object, str
                 rival->name, field->name, map->scope.topic, field->column_name);
         }
         if (field->misspelt != NULL && yyjson_obj_get(object, field->misspelt) == NULL) {
-            return err_set(err, ERR_DECISION, 0,
-                           "output.table.rename, exclude, include, hash or key.fields has %.100s, "
-                           "but the topic '%s' has the field %.100s. Spell the entry exactly like "
-                           "the topic and the field",
-                           field->misspelt, map->scope.topic, field->name);
+            return err_set(
+                err, ERR_DECISION, 0,
+                "a list in the settings has %.100s, but the topic '%s' has the field %.100s. Spell "
+                "the entry exactly like the field, and like the topic if the entry names the "
+                "topic. The list is output.table.rename, output.table.exclude, "
+                "output.table.include, output.table.hash or output.table.key.fields",
+                field->misspelt, map->scope.topic, field->name);
         }
         /* With --append, kafka_raw keeps the record of a displaced field. */
         if (field->column != NULL && !field->is_in_rename &&

@@ -108,13 +108,16 @@ static bool builder_takes_record_key(const struct row_builder *builder)
     }
     builder->def->cache.has_used_source_key = true;
     if (is_record) {
-        log_notice("%s: the records' key lacks a column that the table is partitioned by, so the "
-                   "job identifies a row without that column. If several rows may share a record's "
-                   "key, set output.table.partitioned.key = primary",
+        log_notice("%s: the table's primary key has a partitioning column that the records' keys "
+                   "lack. The job finds each row by the record's key alone, so records with the "
+                   "same key change the same row. If different rows of the source can have the "
+                   "same record key, set output.table.partitioned.key = primary",
                    table);
     } else if (rule == PARTITIONED_KEY_PRIMARY) {
-        log_notice("%s: the whole primary key identifies a row in this job. If no two rows of the "
-                   "source share a record's key, you may set output.table.partitioned.key = record",
+        log_notice("%s: the table's primary key has a partitioning column that the records' keys "
+                   "lack. The job finds each row by the whole primary key. If each row of the "
+                   "source has its own record key, you may set output.table.partitioned.key = "
+                   "record. An update of the partitioning column then moves the row",
                    table);
     }
     return is_record;

@@ -141,12 +141,12 @@ bool stored_mapping_check_same(const struct config *config, const char *stored, 
     char *text = stored_mapping_write(config, stored);
     char *ours = stored_show(text);
     char *theirs = stored_show(stored);
-    bool ok =
-        strcmp(ours, theirs) == 0 ||
-        err_set(
-            err, ERR_SETTINGS, 0,
-            "the job fills its tables with another mapping (%s) than these settings have (%s). %s",
-            theirs, ours, advice);
+    bool ok = strcmp(ours, theirs) == 0 ||
+              err_set(err, ERR_SETTINGS, 0,
+                      "the job fills its tables with another mapping than these settings have. A "
+                      "mapping is the settings that choose and name tables and columns. The job "
+                      "has used (%s), but these settings have (%s). %s",
+                      theirs, ours, advice);
 
     free(theirs);
     free(ours);

@@ -138,9 +138,10 @@ static bool moves_add_table(struct moves *moves, const struct target *old, const
 
     if (moves->def->form != 0 && !moves->def->dialect->is_ledger) {
         return err_set(err, ERR_SETTINGS, 0,
-                       "the new mapping would rename the table %s. But the table keeps an older "
-                       "form of keys or values, which the job has recorded under that name. Keep "
-                       "the table's name, and use output.table.rename for its columns",
+                       "the new settings would rename the table %s, but the table must keep its "
+                       "name: the table stores keys or values in an earlier release's format, and "
+                       "the job remembers that format by the table's name. Undo the change that "
+                       "renames the table. To rename only columns, use output.table.rename",
                        old->name);
     }
     if (strcmp(old->sql_name + old_prefix, name) != 0) {
@@ -174,12 +175,12 @@ static bool moves_check_rules(const struct moves *moves, struct err *err)
                                     err)) {
         return false;
     }
-    return !is_filled ||
-           err_set(err, ERR_SETTINGS, 0,
-                   "the job has filled %s %s --append (output.table.rules = append): start it the "
-                   "same way. Or, to change the rules, first run: ALTER TABLE %s RENAME COLUMN "
-                   "kafka_raw TO old_kafka_raw;",
-                   def->name, was_appended ? "with" : "without", def->root_name);
+    return !is_filled || err_set(err, ERR_SETTINGS, 0,
+                                 "the table %s was filled while the job ran %s --append "
+                                 "(output.table.rules = append), and that setting has changed now. "
+                                 "Start the job as before. Or, to keep the new setting, first run: "
+                                 "ALTER TABLE %s RENAME COLUMN kafka_raw TO old_kafka_raw;",
+                                 def->name, was_appended ? "with" : "without", def->root_name);
 }
 
 /* With key.format = string, a key that is a JSON object or has quotes gets another form. A table
@@ -198,14 +199,14 @@ static bool moves_check_key_form(const struct moves *moves, const struct column 
     ok = moves->catalog->has_values(moves->catalog->arg, moves->def,
                                     moves->had_string_keys ? &probe : column, &may_miss, err);
     free(probe.sql_name);
-    return ok &&
-           (!may_miss ||
-            err_set(err, ERR_SETTINGS, 0,
-                    "the job has filled %s %s key.format = string. A key that is a JSON object or "
-                    "has quotes would now miss its row. The new format needs an empty table. To "
-                    "keep the rows, set: key.format = %s",
-                    name, moves->had_string_keys ? "with" : "without",
-                    moves->had_string_keys ? FORMAT_STRING : "plain"));
+    return ok && (!may_miss ||
+                  err_set(err, ERR_SETTINGS, 0,
+                          "the table %s was filled while the job ran %s key.format = string, and "
+                          "key.format has changed now. A key that is a JSON object or has quotes "
+                          "would no longer match its row, so the new format needs an empty table. "
+                          "To keep the rows, set: key.format = %s",
+                          name, moves->had_string_keys ? "with" : "without",
+                          moves->had_string_keys ? FORMAT_STRING : "plain"));
 }
 
 static bool moves_check_keys(const struct moves *moves, struct err *err)
@@ -305,8 +306,9 @@ static bool moves_check_hashes(const struct moves *moves, struct err *err)
 
     return ok &&
            (!is_filled || err_set(err, ERR_SETTINGS, 0,
-                                  "the job has filled %s with another %s, so new records wouldn't "
-                                  "match its rows. Undo the change, or fill empty tables",
+                                  "the table %s was filled while the job ran with another %s, so "
+                                  "new records wouldn't match its rows. Undo the change of that "
+                                  "setting, or let the job fill new, empty tables",
                                   moves->def->name,
                                   moves->has_other_secret ? "output.table.hash.secret"
                                                           : "output.table.hash for its key"));
@@ -325,8 +327,8 @@ static bool moves_check_others(const struct moves *moves, const struct target *o
 
         if (targets_find(moves->old_targets, other->topic) == old && other->target != now &&
             targets->unrouted == NULL) {
-            log_notice("the topic '%s' now fills %s. Its earlier rows stay in %s, which it has "
-                       "shared with '%s'",
+            log_notice("the topic '%s' now fills the table %s. The topic's earlier rows stay in "
+                       "%s, because the topic '%s' has used that table, too",
                        moves->topic, now->name, old->name, other->topic);
             *may_rename_out = false;
             return true;
@@ -338,9 +340,10 @@ static bool moves_check_others(const struct moves *moves, const struct target *o
     *may_rename_out = true;
     return coming == NULL || /* the catalog wouldn't show whether the ALTER has run */
            err_set(err, ERR_SETTINGS, 0,
-                   "the new mapping can't move the filled table %s from the topic '%s' to '%s' in "
-                   "one step. Do that in two starts of the job: first give the tables names that "
-                   "aren't in use",
+                   "the table %s has rows of the topic '%s', but the new settings give that "
+                   "table's name to the topic '%s'. Make this change in two starts of the job: "
+                   "first with table names that aren't in use, and then with the final names. Each "
+                   "time, run the ALTER TABLE statements that the job prints",
                    old->name, moves->topic, coming);
 }
 
@@ -420,11 +423,13 @@ static bool moves_check_left_route(struct moves *moves, const struct route *rout
          (moves->now->table.route_others != ROUTE_OTHERS_CREATE ||
           catalog->has_values(catalog->arg, moves->def, NULL, &is_split, err));
     table_def_free(moves->def);
-    return ok && (!is_split ||
-                  err_set(err, ERR_SETTINGS, 0,
-                          "the route '%s' has filled %s, and would now leave these rows behind. "
-                          "Keep %s:%s in output.table.route.values",
-                          route->value, name, route->value, moves->route));
+    return ok &&
+           (!is_split ||
+            err_set(err, ERR_SETTINGS, 0,
+                    "records with the route value '%s' have filled the table %s. With the new "
+                    "settings, new records with that value would go to another table, and the old "
+                    "rows would not move. Keep %s:%s in output.table.route.values",
+                    route->value, name, route->value, moves->route));
 }
 
 static bool moves_check_topic(struct moves *moves, const struct topic_target *topic,
@@ -466,8 +471,9 @@ static bool stored_check_exclusion(const struct config *config, const char *name
     bool ok =
         old == NULL || list != NULL || config_row_is_set(config, name) ||
         err_set(err, ERR_SETTINGS, 0,
-                "the job has left fields out so far, but %s isn't set now. If the tables may "
-                "get all fields, give that setting an empty value. Otherwise set %s%s",
+                "earlier runs of the job have used %s to keep fields out of the tables, but that "
+                "setting is missing now. If the tables may get all fields, give that setting an "
+                "empty value. Otherwise set %s%s",
                 name,
                 is_long ? "it as before. The ledger's oncesink_state has the list" : beginning,
                 is_long ? "" : old);
@@ -488,9 +494,10 @@ static bool stored_check_pasted(const char *list, const char *stored, struct err
         added == NULL || lost == NULL || strstr(added, ".$.") == NULL ||
         strstr(lost, ".$.") == NULL ||
         err_set(err, ERR_SETTINGS, 0,
-                "output.table.exclude has gained %.100s, and lost %.100s. That is refused, as one "
-                "line may have been pasted over another. To remove an entry, start the job once "
-                "with only that change. Otherwise %s",
+                "output.table.exclude has the new entry %.100s, but no longer has the old entry "
+                "%.100s. The job refuses that, because you may have overwritten the old entry by "
+                "mistake. To remove the old entry, first start the job once with only that "
+                "removal. To keep both entries, %s",
                 added, lost, mapping_advice("exclude", list, ERR_TEXT_MAX / 2, "%s", lost).text);
 
     free(lost);
@@ -519,9 +526,10 @@ static bool stored_check_created(const struct targets *targets, const struct con
            old->table.route_others != ROUTE_OTHERS_CREATE ||
            strcmp(old->output_table, targets->config->output_table) == 0 ||
            err_set(err, ERR_SETTINGS, 0,
-                   "the job has created tables for routes, such as %s, and with other table names "
-                   "their rows would stay behind. To change the names, begin a new job. Otherwise "
-                   "set: output.table = %s",
+                   "output.table has changed, but the job has already created tables with the old "
+                   "names, such as %s (output.table.route.others = create). The rows would not "
+                   "move to the new tables. To use the new names, begin a new job. Otherwise set: "
+                   "output.table = %s",
                    targets->created.items[0], old->output_table);
 }
 

@@ -469,8 +469,10 @@ static bool target_check_headers(const struct table_def *def, const struct table
     }
     if (!ddl_add_part(&ddl, def, def->dialect, FROM_HEADERS)) {
         ok = err_set(err, ERR_SETTINGS, 0,
-                     "output.table.headers = store: the table %s can't get the column "
-                     "kafka_headers. Fill another table",
+                     "output.table.headers = store: the job can't add the column kafka_headers to "
+                     "the table %s. The table has too many columns, or has a generated column with "
+                     "that name. Name another table in output.table. Or, if you don't need the "
+                     "headers, set output.table.headers = ignore",
                      def->name);
     } else if (!settings->create_columns) {
         char *statement = ddl_statement(&ddl, def, def->name, def->dialect);

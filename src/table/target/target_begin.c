@@ -115,14 +115,13 @@ static bool topic_check_side_effects(struct targets *targets, const struct topic
 
     /* Nothing orders the events of two topics across batches. */
     if (replica != NULL && parent != NULL && parent->def != NULL) {
-        return err_set(
-            err, ERR_SETTINGS, 0,
-            "a delete in %s cascades to %s (ON DELETE), and the job fills both. If the job reads a "
-            "parent's delete late, the cascade would delete or change newer child rows. The source "
-            "sends the "
-            "child's changes itself; see oncesink-debezium(7), Foreign keys and triggers. Drop "
-            "that foreign key, or %s",
-            parent->def->name, target->def->name, replica);
+        return err_set(err, ERR_SETTINGS, 0,
+                       "a delete in %s cascades to %s (ON DELETE), and the job fills both tables. "
+                       "A delete that arrives late could then delete or change newer child rows. "
+                       "The cascade isn't needed, because Debezium also sends the child rows' "
+                       "changes: see oncesink-debezium(7), Foreign keys and triggers. Drop that "
+                       "foreign key in the copy, or %s",
+                       parent->def->name, target->def->name, replica);
     }
     if (disabling == NULL || !drift_is_known(&topic->drift)) {
         return true;

@@ -75,7 +75,7 @@ def test_a_session_that_is_too_short_for_the_brokers(new_job, port):
     job.feed(COUNT)
     job.service.settings.update({"session.timeout.ms": 400, "heartbeat.interval.ms": 100})
     job.service.start()
-    job.service.await_log("session.timeout.ms .400. below their group.min.session.timeout.ms .* or above their "
+    job.service.await_log("session.timeout.ms .400. is between the brokers' group.min.session.timeout.ms and "
                           "group.max.session.timeout.ms", TOLD_S * SLOWNESS)
     await_told(job.service, "hasn't taken this process in", ready=False)
     job.service.stop()

@@ -97,7 +97,7 @@ def test_a_mark_is_renewed_in_a_quarter_of_the_time_that_brokers_say(forgetful, 
 
 def test_brokers_that_do_not_verify_transactions_are_told_once(forgetful, kafka, peer, new_job):
     """Where it matters: in transactional mode (tests/model: transactional -DNOVERIFY)."""
-    warning = "relies on brokers that verify transactions: these brokers have verification turned off"
+    warning = "relies on brokers that verify transactions, but these brokers have verification turned off"
     jobs = {(each, mode): new_job(at=peer.at(each.bootstrap), settings=MODES[mode])
             for each in (forgetful, kafka) for mode in MODES}
     for job in jobs.values():

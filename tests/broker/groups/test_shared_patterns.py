@@ -187,7 +187,7 @@ def test_an_output_that_the_pattern_matches_must_be_excluded(new_scene):
     scene.job.until_end()
     scene.feed("a", 1)
     scene.job.until_end(77)
-    assert "Add it to input.topics.exclude" in scene.service.log(), scene.service.log_tail()
+    assert "Add the topic to input.topics.exclude" in scene.service.log(), scene.service.log_tail()
 
     scene.service.settings["input.topics.exclude"] = f"{scene.name}-own"
     scene.job.until_end()
@@ -195,4 +195,4 @@ def test_an_output_that_the_pattern_matches_must_be_excluded(new_scene):
 
     del scene.service.settings["input.topics.exclude"]     # now the ledger knows the topic
     scene.job.until_end(77)
-    assert "Add it to input.topics.exclude" in scene.service.log(), scene.service.log_tail()
+    assert "Add the topic to input.topics.exclude" in scene.service.log(), scene.service.log_tail()

@@ -159,7 +159,7 @@ def test_a_connector_that_went_on_before_the_first_batch_stops_the_job(taker, ki
     assert job.service.run(failpoint="plan-before-commit:kill" if kind != "database" else "stage-before-commit:kill") == -9
     assert group_offsets(job.topics, job.service)
     commit(job, {0: 2})
-    assert_refused(job, "has had no batch yet")
+    assert_refused(job, "has not processed any records yet")
     lose_ledger(job.service)
     assert check(job).returncode == 0
     job.until_end()
@@ -420,7 +420,7 @@ def test_a_staged_batch_is_not_delivered_after_the_connector_has_written_it(take
     settings.update({} if way == "new ledger" else TAKEOVER)
     assert job.service.run(failpoint="database-before-commit:kill") == -9
     commit(job, {2: 2})
-    assert_refused(job, "has had no batch yet" if way == "new ledger" else "remove input.start.takeover and input.start")
+    assert_refused(job, "has not processed any records yet" if way == "new ledger" else "remove input.start.takeover and input.start")
     assert not job.written() and "--to" not in job.service.log()
     if way == "new job":
         become_new_job(job)
@@ -477,8 +477,8 @@ def test_no_table_is_created_for_a_topic_that_the_connector_has_read(taker, data
     job.service.settings.update({**TAKEOVER, "output.table": "other", "output.create.tables": "true"})
     job.until_end(77)
     checked = check(job)
-    assert checked.returncode == 77 and "has read its topic" in " ".join(checked.stdout.split())
-    assert "has read its topic" in job.service.log()
+    assert checked.returncode == 77 and "has already read the topic" in " ".join(checked.stdout.split())
+    assert "has already read the topic" in job.service.log()
     assert not database.rows("SELECT 1 FROM pg_tables WHERE tablename = 'other'")
     job.service.settings["output.table"] = "t"
     job.until_end()

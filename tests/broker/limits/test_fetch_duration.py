@@ -1,7 +1,7 @@
 """The relation of settings that shows only while the job runs: fetch.max.records records should take less than
 session.timeout.ms at the rate that is measured."""
 
-WORDS = "which should be below session.timeout.ms"
+WORDS = "should be below session.timeout.ms"
 
 
 def warnings_of(job, count, **start):

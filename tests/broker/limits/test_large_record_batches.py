@@ -52,7 +52,7 @@ def test_a_large_batch_with_an_invalid_end_is_copied_up_to_there_and_stops_the_j
     damage = proxy.add(alter(lambda answer: with_payload(answer, first + second, first + bytes(len(second)))),
                        api=Api.FETCH, client=job.name, times=None)
     assert job.service.run("--until-end") == 77, job.service.log_tail()
-    assert 3000 < int(job.service.await_log(r"what comes from offset (\d+) on can't be read")[1]) < 4000
+    assert 3000 < int(job.service.await_log(r"records starting at offset (\d+) can't be read")[1]) < 4000
     proxy.remove(damage)
     assert job.service.run("--until-end") == 0, job.service.log_tail()
     job.assert_exactly_once(5000)

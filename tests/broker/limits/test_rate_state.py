@@ -51,7 +51,7 @@ def test_a_rate_that_has_grown_too_old_is_dropped_but_no_batch_is_the_first_agai
     assert (again["rate"] == 900) != kept
     if not kept:
         assert again["limited_by"] == "initial" and batches[before + 1]["rate"] == 900
-        assert "dropped: more than backpressure.state.max.age.ms" in service.log()
+        assert "old, which is more than backpressure.state.max.age.ms" in service.log()
 
 
 def test_after_a_dropped_rate_the_cap_holds_for_the_first_batch(topic, new_service):
@@ -128,7 +128,7 @@ def test_a_cap_for_each_partition_and_one_without_beside_them(topic, new_service
         "rate.max.per.partition": f"{topic}:0=500,{topic}:1=1150,{topic}:7=5"})
     live(service, 5)
     assert f"names '{topic}'[7], but that topic has 3 partitions" in service.log()
-    assert f"leaves 1 partitions out ('{topic}'[2] for example)" in service.log()
+    assert f"has no entry for 1 partitions (for example '{topic}'[2])" in service.log()
     for batch in replayed(rules, service):
         assert [each["until_offset"] - each["from_offset"]
                 for each in batch["ranges"].values()] == [100, 230, 2]
@@ -162,8 +162,8 @@ def test_without_an_interval_the_cap_of_a_slow_partition_is_kept_beside_fast_one
 def test_a_cap_that_comes_to_nothing_is_warned_of(topic, new_service):
     service = new_service(topic, Rules(200, cap=4, minimum=0).settings())
     service.start()
-    service.await_log("less than a record in batch.interval.ms = 200, and rate.min.per.partition is 0")
-    assert "partitions out" not in service.log()
+    service.await_log("less than one record per batch .batch.interval.ms = 200., and rate.min.per.partition is 0")
+    assert "has no entry for" not in service.log()
     service.stop()
     assert settled(service) == 0
 
@@ -237,7 +237,7 @@ def test_the_start_warns_when_the_first_batch_of_a_new_ledger_is_unlimited(
     topics("create_topics", topics={f"{name}-in": {"partitions": 3}})
     topics("feed", topics={f"{name}-in": [0]}, count=3, style="plain")
     rows = [(Rules(200, cap=5, backpressure=True), "rate.first.batch = capped"),
-            (Rules(200, backpressure=True), "those batches, set backpressure.initial.rate"),
+            (Rules(200, backpressure=True), "two batches, set backpressure.initial.rate"),
             (Rules(200, cap=5, backpressure=True, capped_first=True), None),
             (Rules(200, cap=5, backpressure=True, initial=7), None),
             (Rules(200, backpressure=True, initial=7), None),

@@ -271,7 +271,7 @@ def test_a_refused_password_is_read_from_its_file_again(at, new_job, tmp_path, n
     at("password", user=name, password="another")
     job.service.await_log(r"warning: .*sasl.username and sasl.password; trying again", 60)
     file.write_text("another\n")
-    job.service.await_log("sasl.password has changed in its file")
+    job.service.await_log("sasl.password has changed in the file")
     job.feed(COUNT, first=COUNT)
     job.await_relayed(2 * COUNT)
     job.service.stop()

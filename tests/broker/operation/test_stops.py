@@ -67,7 +67,7 @@ def test_shutdown_timeout_forces_the_stop(new_job):
 
     def act(service):
         service.terminate()
-        service.await_log(r"then stopping; at once with a second signal, or after 500 ms \(shutdown.timeout.ms\)")
+        service.await_log(r"stops at once if it gets a second signal, or if 500 ms have passed \(shutdown.timeout.ms\)")
     forced(job, act)
 
 

@@ -529,7 +529,7 @@ def test_offsets_are_not_those_of_a_forgotten_topic(new_day):
     refill(day)
     do(day, "forget", "--input", day.input)
     refused = day.tool("offsets", "--connect")
-    assert refused.code == 77 and "another topic" in refused.complaint, refused
+    assert refused.code == 77 and "still belong to the old topic" in refused.complaint, refused
 
 
 def test_forget_warns_a_shared_job_of_dead_letters_with_old_offsets(new_day):
@@ -936,7 +936,7 @@ def test_a_time_is_found_behind_a_batch_that_compaction_has_emptied(new_day):
         "fetch", **{"from": {ending.input: {0: 10}}}, to={ending.input: {0: 11}})["records"])
 
     ending.must_run("--end-time", moment)
-    assert "brokers may miss a time" in ending.service.log()    # so the broker has found none
+    assert "by timestamp may miss records" in ending.service.log()    # so the broker has found none
     assert counts(skipping, "skip", "--to-time", moment, "--reason", "old") == (2, 0)
     starting.must_run()
     assert (ending.got(), starting.got()) == ([*old], [*new])

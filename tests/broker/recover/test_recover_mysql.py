@@ -555,7 +555,7 @@ def test_only_the_server_of_the_events_is_taken_without_force(drifted):
     drifted.source.run("DELETE FROM t")
     drifted.copy.run("INSERT INTO t SELECT generate_series(100, 300)")
     drifted.write_a_batch()
-    assert "it would lose 204 of its 204 rows" in drifted.recover("repair", "--yes", "--delete").complaint
+    assert "would delete 204 of the table's 204 rows" in drifted.recover("repair", "--yes", "--delete").complaint
     drifted.copy.run("DELETE FROM t WHERE id >= 100")
     assert drifted.recover("repair", "--yes", "--delete").code == 0 and rows_of(drifted) == []
 

@@ -82,7 +82,7 @@ def test_a_server_whose_log_ends_before_the_latest_event_is_no_source(drift):
     drift.source.run("DELETE FROM t WHERE id = 3")
     for command in ("compare",), REPAIR:
         answer = drift.recover(*command)
-        assert answer.code == 77 and "its log ends before" in answer.complaint, answer
+        assert answer.code == 77 and "have a higher LSN than" in answer.complaint, answer
     drift.ask("compare", "--force", code=2)
     drift.send("t")     # the first events after a restore
     drift.run_job()
@@ -97,7 +97,7 @@ def test_most_of_a_table_is_deleted_only_with_a_proved_source_or_by_force(drift)
     drift.copy.run(damage.format(200))
     drift.ask("repair", "--delete", "--yes", code=0)
     drift.copy.run(damage.format(201))
-    assert "lose 101 of its 103 rows" in drift.ask("repair", "--delete", "--yes", code=77)["t"]["error"]
+    assert "delete 101 of the table's 103 rows" in drift.ask("repair", "--delete", "--yes", code=77)["t"]["error"]
     assert len(ids(drift)) == 103
     drift.ask("repair", "--delete", "--yes", "--force", code=0)
     drift.copy.run(damage.format(201))

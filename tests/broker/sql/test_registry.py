@@ -104,7 +104,7 @@ def test_a_reference_that_was_deleted_is_read(trial, registry):
 def test_a_wrong_address_is_not_the_fault_of_a_record(trial, registry, page):
     registry.answers["/v1/schemas/types"] = page
     trial.job.settings["schema.registry.url"] += "/v1"
-    assert trial.run(ORDER) is None and trial.code == 78 and "look at schema.registry.url" in trial.said, trial.said
+    assert trial.run(ORDER) is None and trial.code == 78 and "Check schema.registry.url" in trial.said, trial.said
 
 
 def test_a_missing_libcurl_is_named(trial, tmp_path, monkeypatch):
@@ -144,7 +144,7 @@ def test_kept_answers_are_compared(trial, registry):
     registry.register("in-value", CLICKS)
     assert trial.run(ORDER, ORDER.replace("\1", "\2")) == [SEEN, {"x": 7, "y": 12}], trial.said
     registry.answers["/schemas/ids/1?subject=in-value"] = answer(CLICKS)
-    assert trial.run(ORDER) is None and "was it recreated" in trial.said, trial.said
+    assert trial.run(ORDER) is None and "may have been recreated" in trial.said, trial.said
 
 
 @pytest.mark.parametrize("rules, rule, is_written, is_named", [

@@ -60,7 +60,7 @@ def test_sql_that_names_topics_begins_only_when_a_person_says_so(new_job):
     job.until_end(77)
     checked = subprocess.run([program(), "--check=brokers", job.service.file], capture_output=True, text=True, timeout=120)
     assert "cannot determine whether it has run before" in checked.stdout, checked
-    assert "if this is its first start: oncesink-recover reconcile" in job.service.log()
+    assert "if the job is new, run: oncesink-recover reconcile" in job.service.log()
     lose_ledger(job.service)
     assert "The job begins at 0" in recover("reconcile", job.service.file, "--yes").text
     job.until_end()

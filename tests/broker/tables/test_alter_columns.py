@@ -76,7 +76,7 @@ def test_a_new_column_of_the_key_gets_the_statement_for_older_rows(new_job, data
     job.until_end()
     job.feed(Table(key=("id", "v"), v=required(INT)).event(2, 2))
     job.until_end(77)
-    database.run(re.search(r"needs the column v in older rows.* first run: (.*)", job.service.log())[1].replace("VALUE", "7"))
+    database.run(re.search(r"includes the column v, which may be NULL in older rows.* and run: (.*)", job.service.log())[1].replace("VALUE", "7"))
     job.service.settings |= ALTER
     job.until_end()
     assert rows(database) == [(1, 7), (2, 2)]

@@ -261,7 +261,7 @@ def test_a_row_without_its_record_is_retried_only_with_its_own_mapping(new_story
         story.run()
         assert story.table() == expected
         assert story.case.rows("SELECT count(*) FROM set_aside_records WHERE reason LIKE '%another mapping%'") == [(reasons,)]
-    assert log.count("was staged with another mapping") == 1
+    assert log.count("was computed before the output.table settings changed") == 1
 
 
 @pytest.mark.parametrize("has_record", [True, False], ids=["record", "row"])

@@ -156,7 +156,7 @@ def test_tables_that_foreign_keys_join_pause_together(new_copy, database):
         die(case, moment)
     case.service.start()
     for table in "child", "toy":
-        assert f"it waits for '{case.name}-parent'" in await_pause(case, table)
+        assert f"waits for the paused topic '{case.name}-parent'" in await_pause(case, table)
     database.run("ALTER TABLE pet ADD FOREIGN KEY (parent) REFERENCES parent ON DELETE CASCADE")
     change("pet", 1, {"parent": 1})
     await_pause(case, "pet")
@@ -183,7 +183,7 @@ def test_tables_of_the_ledger_pause_together_if_a_trigger_cascades(new_case):
     for table in "child", "other":
         case.feed(({"id": 1}, {"parent": 1}), topic=table)
     case.service.start()
-    assert f"it waits for '{case.name}-parent'" in await_pause(case, "child")
+    assert f"waits for the paused topic '{case.name}-parent'" in await_pause(case, "child")
     case.await_rows("SELECT id FROM other", [(1,)])
     case.service.stop()
     follow(case.service, "skip")

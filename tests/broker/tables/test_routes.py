@@ -316,7 +316,7 @@ def test_another_secret_or_a_lost_list_stops_the_job(line):
 def test_a_table_that_leaves_the_list_keeps_its_secret(line):
     line.send_json({"type": "a", "n": 1})
     line.run(BY_TYPE, listing("a"), "-Xoutput.table.hash=n", "-Xoutput.table.hash.secret=one")
-    assert "filled a with another" in line.run(BY_TYPE, listing("b"), "-Xoutput.table.hash=n", "-Xoutput.table.hash.secret=two", code=78)
+    assert "the table a was filled while the job ran with another" in line.run(BY_TYPE, listing("b"), "-Xoutput.table.hash=n", "-Xoutput.table.hash.secret=two", code=78)
 
 
 @pytest.mark.parametrize("key, entry, table", [({"Email": "a"}, "email", None), ({"userId": "a"}, "userid", None),

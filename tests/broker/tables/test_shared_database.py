@@ -202,7 +202,7 @@ def test_a_restored_database_is_filled_again(new_job, database):
         crew.start()
         database.await_rows(ENTRIES, [(0, 2, "kept")])
         database.restore()
-        job.service.await_log("it was restored")    # no record comes: the poll finds it
+        job.service.await_log("The database was restored")    # no record comes: the poll finds it
         database.await_rows(ENTRIES, [(0, 2, "kept")])
         crew.stop()
     assert ids(database) == [1, 2] and letters(job) == ["100", "100"]
@@ -293,7 +293,7 @@ def test_a_job_goes_from_alone_to_shared_and_back(new_job, database, topics):
     assert service.run(failpoint="database-after-commit:kill") == -9, service.log_tail()
     with Crew(service, 2) as crew:
         job.until_end(77)
-        assert crew[1].run("--until-end") == 77 and "Finish that first" in crew[1].log(), crew.stories()
+        assert crew[1].run("--until-end") == 77 and "Finish that batch" in crew[1].log(), crew.stories()
         assert service.run("--until-end", "--set", "group.share=false", "--set", "group.leave.on.stop=false") == 0
 
         feed(job, 3, 101, partition=1)

@@ -201,7 +201,7 @@ def test_a_member_with_another_mapping_stops(new_case, database, tmp_path):
     database.await_rows("TABLE t", [(1, "Ada")])
     settings = {name: value for name, value in copy.settings.items() if name != EXCLUDE and not name.startswith("ledger")}
     with contextlib.closing(Service(tmp_path / "other", settings)) as other:
-        assert other.run() == 78 and f"another mapping ({EXCLUDE} = zip)" in other.log()
+        assert other.run() == 78 and f"The job has used ({EXCLUDE} = zip)" in other.log()
     # As if the other had started while the group had lost this one.
     database.run("""UPDATE oncesink_job SET offsets = offsets || '{"mapping": ""}'; UPDATE oncesink_offset SET owner = ''""")
     copy.feed(2, "Bea")

@@ -214,7 +214,7 @@ def test_a_job_that_has_skipped_each_name_like_an_outputs_asks_once_before_it_re
         ledger.execute("INSERT INTO oncesink_ledger (id, uuid, job, created_wall_ms) VALUES (1, ?, ?, 1)",
                        [32 * "a", case.service.settings["job.name"]])
     assert case.service.run("--until-end") == 77
-    assert f"input.topics.exclude: '{case.name}-job_error', '{case.name}-log_out'\n" in case.service.log()
+    assert f"The topics are: '{case.name}-job_error', '{case.name}-log_out'\n" in case.service.log()
     assert inputs_of(case) == []
     case.service.settings["input.topics"] += f",{case.name}-job_error"
     case.service.settings["input.topics.exclude"] = f"{case.name}-log_out"

@@ -103,7 +103,7 @@ def test_a_stranger_in_mid_batch_stops_the_job_behind_the_batch(counted_job, top
         assert job.service.running(), job.service.log_tail()
     write(topics, f"{job.name}-out")
     assert job.service.wait() == 77
-    assert "somebody else writes there" in job.service.log() and not job.service.in_doubt()
+    assert "another producer writes to the partition" in job.service.log() and not job.service.in_doubt()
     job.feed(500, first=1000)
     run(job)        # as the message says
     there = values(job, "out")
@@ -136,7 +136,7 @@ def test_records_that_the_ledger_does_not_know_stop_a_start(counted_job, topics)
     run(job)
     write(topics, f"{job.name}-out")
     job.feed(100, first=100)
-    assert "from offset 100 on that this ledger doesn't know" in run(job, 77)
+    assert "that the ledger doesn't know, starting at offset 100." in run(job, 77)
     job.service.settings["output.provenance"] = "headers"
     run(job)
     write(topics, f"{job.name}-out")

@@ -98,7 +98,7 @@ def test_a_run_waits_neither_for_an_open_transaction_nor_for_the_future(hourly, 
     finally:
         stranger.stop()
         stranger.result()
-    assert "a transaction is open at 2" in log
+    assert "a transaction is open at offset 2" in log
     assert "--end-time is in the future" in log
     assert job.hours() == [0, 1]
 
@@ -142,7 +142,7 @@ def killed_mirror_and_its_reader(hourly, new_case):
 def test_an_aborted_record_ends_no_run(hourly, new_case):
     mirror, reader = killed_mirror_and_its_reader(hourly, new_case)
     log = run(reader, end=at(5))
-    assert "a transaction is open at 2" in log and "reached the end: 1 record" in log
+    assert "a transaction is open at offset 2" in log and "reached the end: 1 record" in log
     run(mirror)
     log = run(reader, end=at(5))
     assert "a transaction is open" not in log and "reached the end: 4 records" in log

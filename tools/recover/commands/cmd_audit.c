@@ -346,7 +346,9 @@ static bool find_batches(struct survey *survey, struct audit *audit, struct err 
     if (audit->count == 0) {
         return (line->from_batch == 1 && line->to_batch == INT64_MAX) ||
                err_set(err, ERR_USAGE, 0,
-                       "the ledger has no settled batch in this range; the last one is %" PRId64,
+                       "the ledger has no settled batch in the range of --from-batch and "
+                       "--to-batch, so there is nothing to audit. A batch is settled when all "
+                       "outputs have received it. The job's last settled batch is %" PRId64,
                        ledger_identity(survey->ledger)->settled);
     }
     audit->find_range = ledger_audit_range;

@@ -45,11 +45,11 @@ static bool offsets_find_alone(struct survey *survey, int64_t *waiting_out, stru
         struct survey_partition *input = &inputs->items[i];
 
         if (input->is_other) {
-            return err_set(
-                err, ERR_DECISION, 0,
-                "the offsets in the database are of another topic than today's '%s', which has the "
-                "same name. Let the job write a batch of the current topic first",
-                input->topic);
+            return err_set(err, ERR_DECISION, 0,
+                           "the input topic '%s' was recreated, and the offsets in the database "
+                           "still belong to the old topic. Start the job, let the job write a "
+                           "batch from the new topic, and stop the job; then try again",
+                           input->topic);
         }
         input->to =
             ledger_skipped_pass(&survey->skipped, input->topic, input->partition, input->to);
@@ -69,20 +69,20 @@ static bool offsets_find_shared(struct survey *survey, int64_t *waiting_out, str
         return false;
     }
     if (members > 0) {
-        return err_set(err, ERR_TEMPORARY, 0,
-                       "group '%s' has members: stop all processes of the job, then try again. "
-                       "Even a stopped process counts for session.timeout.ms, so wait %d seconds",
-                       survey->config->group_id,
-                       (int)(survey->config->session_timeout_ms / 1000) + 1);
+        return err_set(
+            err, ERR_TEMPORARY, 0,
+            "group '%s' has members: stop all processes of the job, wait %d seconds, then try "
+            "again. A stopped process stays a member until session.timeout.ms has passed",
+            survey->config->group_id, (int)(survey->config->session_timeout_ms / 1000) + 1);
     }
     if (!database_admin_await_commits(survey->database_admin, err) ||
         !survey_ask_shared(survey, err)) {
         return false;
     }
     if (!state->job.is_shared && state->job.written.batch > 0) {
-        return err_set(
-            err, ERR_DECISION, 0,
-            "the job's last run was without group.share: try again with --set group.share=false");
+        return err_set(err, ERR_DECISION, 0,
+                       "these settings have group.share = true, but the job's last run had "
+                       "group.share = false: try again with --set group.share=false");
     }
     survey_keep(survey, SIDE_INPUTS, survey_is_read, NULL);
     for (size_t i = 0; i < inputs->count; i++) {
@@ -151,8 +151,9 @@ static bool run_offsets(struct survey *survey, struct err *err)
     survey_keep(survey, SIDE_INPUTS, survey_has_to, NULL);
     if (inputs->count == 0) {
         return err_set(err, ERR_DECISION, 0,
-                       "the job has no offsets. Check job.name and output.database. If the job has "
-                       "never begun, resume the connector as it is");
+                       "the job has no offsets to hand over to Kafka Connect. Check that job.name "
+                       "and output.database are right. If the job has never run, resume the sink "
+                       "connector without changing the connector's offsets");
     }
     if (waiting > 0) {
         fprintf(stderr,

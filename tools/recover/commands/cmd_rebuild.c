@@ -61,8 +61,9 @@ static bool judge_silent(const struct reconstruct *it, struct err *err)
             continue;
         }
         return err_set(err, ERR_DECISION, 0,
-                       "neither the group's offsets nor the outputs show how far '%s'[%d] was "
-                       "copied, and %s: where to continue can't be proved; " EVIDENCE_BEGIN_ANEW,
+                       "the job's position in the input '%s'[%d] can't be proved: the consumer "
+                       "group has no offsets from this job, the output topics show no record from "
+                       "that partition, and %s. To continue, " EVIDENCE_BEGIN_ANEW,
                        input->topic, (int)input->partition,
                        lost ? "the outputs' logs don't reach back to their beginnings"
                             : "auto.offset.reset isn't earliest",
@@ -75,12 +76,14 @@ static bool judge_silent(const struct reconstruct *it, struct err *err)
 
 static bool refuse_marks(const char *why, const struct evidence_input *input, struct err *err)
 {
-    return err_set(err, ERR_DECISION, 0,
-                   "%s at '%s'[%d], and the SQL's records don't name their input: where to "
-                   "continue can't be proved. With a backup: copy it to the ledger's path, then "
-                   "%s. Without one, " EVIDENCE_BEGIN_ANEW,
-                   why, input->topic, (int)input->partition, advice_command("reconcile").text,
-                   advice_command("restart-from-beginning").text);
+    return err_set(
+        err, ERR_DECISION, 0,
+        "%s at '%s'[%d]. The output records of SQL don't show which input records they came from, "
+        "so the job's position can't be proved. If you have a backup of the ledger, copy the "
+        "backup to the ledger's path, then run %s. The job then delivers everything since the "
+        "backup again. If you have no backup, " EVIDENCE_BEGIN_ANEW,
+        why, input->topic, (int)input->partition, advice_command("reconcile").text,
+        advice_command("restart-from-beginning").text);
 }
 
 /* A partition without a mark, of a topic that has some, was added later. */
@@ -127,9 +130,10 @@ static bool fence_lost_process(struct reconstruct *it, struct err *err)
 
         if (mark->offset != it->inputs[i].group ||
             (mark->ours && mark->text.batch > it->mark.batch)) {
-            return err_set(err, ERR_TEMPORARY, 0,
-                           "a transaction of the job has just been committed: stop any process "
-                           "that works on it, then try again");
+            return err_set(
+                err, ERR_TEMPORARY, 0,
+                "a transaction of the job was committed while this command ran, so the job may "
+                "still be running. Stop all processes of the job, then try again");
         }
     }
     return true;
@@ -173,10 +177,12 @@ static bool conclude_lost(struct reconstruct *it, struct err *err)
         return reconstruct_follow_database(it, err);
     }
     if (it->mark.batch < 0 && it->scan.stranger[0] != '\0') {
-        return err_set(err, ERR_DECISION, 0,
-                       "%s, others by ledger %.12s, and the group has no offsets from this job: "
-                       "which ledger was the last can't be proved",
-                       it->scan.stranger, it->scan.uuid);
+        return err_set(
+            err, ERR_DECISION, 0,
+            "%s, but other output records were written by ledger %.12s. The consumer group has no "
+            "offsets from this job, so it can't be proved which ledger the job used last. To "
+            "continue, see oncesink-recover(8), 'When nothing can be proved'",
+            it->scan.stranger, it->scan.uuid);
     }
     if (reconstruct_last_batch(it) == 0 && config->provenance != PROVENANCE_HEADERS &&
         (!outdated_check(it->survey, OUTDATED_BY_OUTPUTS, err) ||
@@ -195,7 +201,8 @@ static bool conclude_lost(struct reconstruct *it, struct err *err)
     if (it->survey->stages_batches && it->survey->partitions[SIDE_INPUTS].count == 0) {
         return err_set(
             err, ERR_DECISION, 0,
-            "no input topic exists, so the group's offsets cannot show where to continue");
+            "no input topic exists, so the consumer group's offsets can't show where the job must "
+            "continue. Check input.topics and bootstrap.servers, then try again");
     }
     if (it->survey->stages_batches) {
         return conclude_by_marks(it, err);

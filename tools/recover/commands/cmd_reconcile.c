@@ -95,11 +95,11 @@ static bool check_copy(const struct reconstruct *it, bool copy, struct err *err)
         }
         if (theirs > ours) {
             return err_set(err, ERR_DECISION, 0,
-                           "a copy of this ledger has delivered '%s'[%d] up to offset %" PRId64
-                           ", this ledger only up to %" PRId64
-                           ", under the same batch numbers. Make that copy the job's ledger, and "
-                           "run reconcile again. If neither ledger is ahead in every "
-                           "partition, " EVIDENCE_BEGIN_ANEW,
+                           "a copy of this ledger has run, too, and is ahead: the copy has "
+                           "delivered '%s'[%d] up to offset %" PRId64
+                           ", but this ledger only up to offset %" PRId64
+                           ". Make that copy the job's ledger, and run reconcile again. If each of "
+                           "the two ledgers is ahead in some partitions, " EVIDENCE_BEGIN_ANEW,
                            input->topic, (int)input->partition, theirs, ours,
                            advice_command("restart-from-beginning").text);
         }

@@ -312,8 +312,10 @@ static bool check_ledger(const struct replay *replay, struct err *err)
     }
     if (survey->outdated.signs != 0 && replay->losses.moved) { /* reconcile would refuse that */
         return err_set(err, ERR_DECISION, 0,
-                       "the ledger is stale. Use the newest ledger. With this one, first run: %s. "
-                       "Then run reconcile, and send the records again with rewind --to",
+                       "the ledger is stale: it lacks the job's latest work. Run replay with the "
+                       "job's newest ledger. If you have only this ledger, first run: %s. Then run "
+                       "the command reconcile. Then send the lost records again with the command "
+                       "rewind --to, which may also create duplicates",
                        advice_command("accept-loss").text);
     }
     if (!outdated_check(survey, survey->outdated.signs, err)) {
@@ -485,8 +487,9 @@ static bool check_job(const struct survey *survey, struct err *err)
     }
     return survey->config->provenance == PROVENANCE_HEADERS ||
            err_set(err, ERR_DECISION, 0,
-                   "without headers (output.provenance) replay cannot determine which records an "
-                   "output has, so none can be sent again; to continue without them: %s",
+                   "replay can't send the lost records again: the output records have no headers "
+                   "(output.provenance), so replay can't determine which records are missing. To "
+                   "continue without the lost records, run: %s",
                    advice_command("accept-loss").text);
 }
 

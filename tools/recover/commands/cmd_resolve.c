@@ -122,10 +122,11 @@ static bool choose_named(struct resolving *it, const char *name, struct err *err
     if (strchr(name, '[') == NULL) {
         return err_set(err, ERR_USAGE, 0, "--output needs a partition, as in '%s[0]'", name);
     }
-    return err_set(err, ERR_USAGE, 0,
-                   "--output %s: there is nothing to decide; without --yes all outputs that need a "
-                   "decision are shown",
-                   name);
+    return err_set(
+        err, ERR_USAGE, 0,
+        "--output %s: there is nothing to decide for that output partition. To list the partitions "
+        "that need a decision, run resolve without --output and without --yes",
+        name);
 }
 
 /* Sets survey->answer.nothing if no output needs a decision. */

@@ -151,10 +151,11 @@ static bool refuse_offset(const struct config *config, const struct command_line
     char *errors;
 
     if (config->on_bad_record == ON_BAD_RECORD_KEEP) {
-        return err_set(err, ERR_USAGE, 0,
-                       "the ledger's view set_aside_records has no record of '%s' at that position "
-                       "that could be retried",
-                       given->topic);
+        return err_set(
+            err, ERR_USAGE, 0,
+            "the job has set aside no record of '%s' that matches --record and can be retried. To "
+            "list the records that are set aside, query the view set_aside_records in the ledger",
+            given->topic);
     }
     errors = config_topic_name(config->error_topic, given->topic);
     err_set(err, ERR_USAGE, 0,

@@ -147,12 +147,13 @@ static bool limit_targets(struct survey *survey, int64_t *offsets_out, struct er
 
         if (is_deleted && goes_back(NULL, partition) && survey->batch.is_staged &&
             survey->database.verdict == ROWS_LEVEL) {
-            return err_set(
-                err, ERR_DECISION, 0,
-                "batch %" PRId64
-                " can't be given up: %s[%d] has lost records, and only this batch still has their "
-                "rows. Raise the database's limit until the job has written the batch",
-                survey->batch.number, partition->topic, (int)partition->partition);
+            return err_set(err, ERR_DECISION, 0,
+                           "batch %" PRId64
+                           " can't be given up: the input %s[%d] has lost records of that batch, "
+                           "so the job couldn't read these records again. Start the job, and let "
+                           "the job write the batch. If the batch exceeds a limit of PostgreSQL or "
+                           "of a pooler, raise that limit until the batch is written",
+                           survey->batch.number, partition->topic, (int)partition->partition);
         }
         if (goes_back(NULL, partition) && start >= partition->input->next_offset) {
             answer_add(&survey->answer, "%s[%d] can't go back, as those records are deleted",
@@ -180,12 +181,13 @@ static bool limit_targets(struct survey *survey, int64_t *offsets_out, struct er
     survey_keep(survey, SIDE_INPUTS, goes_back, NULL);
     survey->answer.nothing = inputs->count == 0;
     return !survey->in_doubt || inputs->count > 0 ||
-           err_set(
-               err, ERR_DECISION, 0,
-               "no input was truncated before batch %" PRId64
-               ", which is in doubt: start the service. If it stops again, because the batch needs "
-               "input records that are gone, see oncesink-recover(8), 'When nothing can be proved'",
-               survey->batch.number);
+           err_set(err, ERR_DECISION, 0,
+                   "rewind can't move the job back: no input was truncated to an offset before "
+                   "batch %" PRId64
+                   ". That batch is in doubt (unfinished), so start the service to finish the "
+                   "batch. If the service stops again because the batch needs input records that "
+                   "are gone, see oncesink-recover(8), 'When nothing can be proved'",
+                   survey->batch.number);
 }
 
 /* The job doesn't jump a second time over what `skip` has given up. */

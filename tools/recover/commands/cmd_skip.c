@@ -87,10 +87,12 @@ static bool skip_row(struct survey *survey, struct err *err)
         return false;
     }
     if (batch != line->row_batch || line->row_position >= rows) {
-        return err_set(err, ERR_USAGE, 0,
-                       "no row %" PRId64 " of batch %" PRId64 " waits for the database. If the job "
-                       "stops at a row, its message has the command",
-                       line->row_position, line->row_batch);
+        return err_set(
+            err, ERR_USAGE, 0,
+            "the job has no row %" PRId64 " of batch %" PRId64
+            " that it still must write to PostgreSQL, so --row is wrong or outdated. If a refused "
+            "row stops the job, copy the skip command from the job's error message",
+            line->row_position, line->row_batch);
     }
     answer_add(&survey->answer,
                "Row %" PRId64 " of batch %" PRId64 " is set aside if the database still "
@@ -178,7 +180,8 @@ static bool check_is_next(struct survey *survey, struct survey_partition *input,
     if (!input->mark.ours || input->mark.text.hold == MARK_ALONE) {
         return err_set(
             err, ERR_DECISION, 0,
-            "group '%s' has no offset that a shared job committed at %s[%d]. To find the cause: %s",
+            "the record can't be skipped: consumer group '%s' has no offset for %s[%d] that this "
+            "job has committed with group.share = true. To find the cause, run: %s",
             survey->config->group_id, record->topic, (int)record->partition,
             advice_command("mend").text);
     }

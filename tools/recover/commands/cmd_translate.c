@@ -48,20 +48,24 @@ static bool judge_settings(const struct survey *survey, struct err *err)
                        "offset corresponds to an input offset");
     }
     if (config->group_share) {
-        return err_set(err, ERR_DECISION, 0,
-                       "several processes share this job, so no ledger knows all that was copied");
+        return err_set(
+            err, ERR_DECISION, 0,
+            "translate doesn't work here: several processes share this job (group.share), and each "
+            "ledger knows only the records that its own process has copied");
     }
     if (config->provenance != PROVENANCE_HEADERS) {
-        return err_set(err, ERR_DECISION, 0,
-                       "without headers, an output record doesn't name its input record. Set "
-                       "output.provenance to headers, and try again when the outputs have deleted "
-                       "the records that have no headers");
+        return err_set(
+            err, ERR_DECISION, 0,
+            "translate needs the headers that link each output record to its input record, but the "
+            "job writes no such headers. Set output.provenance to headers, and restart the job. "
+            "Try again when retention has deleted all output records that lack the headers");
     }
     if (config->partitioner != PARTITIONER_SAME) {
         return err_set(err, ERR_DECISION, 0,
-                       "with output.partitioner=key an output partition has records of several "
-                       "input partitions, so no single offset fits. Copy the topic once more, with "
-                       "output.partitioner=same");
+                       "translate doesn't work with output.partitioner=key: an output partition "
+                       "has records of several input partitions, so no output offset corresponds "
+                       "to the group's input offset. Let a new job copy the topic to a new output "
+                       "topic, with output.partitioner=same");
     }
     return true;
 }
@@ -95,8 +99,9 @@ static bool judge_topic(const struct survey *survey, const char *topic, const ch
     }
     if (companion != NULL) {
         return err_set(err, ERR_DECISION, 0,
-                       "%s has the records of %s and of %s, so no single offset fits. Give each "
-                       "input an output of its own, with {topic} in output.topic",
+                       "the output topic %s has the records of %s and of %s, so no output offset "
+                       "corresponds to the group's input offset. Let a new job copy each input "
+                       "topic to its own output topic, with {topic} in output.topic",
                        output, topic, companion);
     }
     return partitions == copied ||

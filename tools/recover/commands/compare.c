@@ -80,9 +80,10 @@ bool compare_init(struct compare *compare, struct survey *survey, bool is_repair
     if (compare->diff->is_mysql && config->source_excluded == NULL) {
         return err_set(
             err, ERR_SETTINGS, 0,
-            "source.exclude.columns isn't set. MySQL's values travel to the copy's server, and may "
-            "reach its log. So name the columns that the connector masks or excludes, as "
-            "DATABASE.TABLE.COLUMN; if there are none, give the setting an empty value");
+            "source.exclude.columns isn't set. This command sends MySQL's values to the copy's "
+            "PostgreSQL server, so secret values could appear in that server's log. In "
+            "source.exclude.columns, list the columns that Debezium masks or excludes, as "
+            "DATABASE.TABLE.COLUMN. If there are no such columns, give the setting an empty value");
     }
     return true;
 }

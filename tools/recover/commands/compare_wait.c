@@ -286,9 +286,11 @@ static bool proof_judge(const struct proof *proof, struct compare *compare, bool
     if (!line->force && !diff->is_mysql && !diff->source.is_standby &&
         diff->source.lsn < proof->latest.order) {
         return err_set(err, ERR_DECISION, 0,
-                       "source.database isn't the server that the events are from: its log ends "
-                       "before their position. Name the server that Debezium reads. If this is "
-                       "that server after a restore, run the command once with --force");
+                       "source.database isn't the server that the events are from, or has lost "
+                       "changes: the events in Kafka have a higher LSN than the end of this "
+                       "server's WAL. Set source.database to the server that Debezium reads. If "
+                       "the server is right, and was restored, run the command once with --force. "
+                       "A repair then overwrites the copy's newer rows");
     }
     diff->is_caught_up = proof_holds(proof, diff);
     diff->highest_xid = diff->is_caught_up || is_waived ? 0 : proof->highest_xid;
@@ -387,8 +389,8 @@ bool compare_check_read(struct compare *compare, struct err *err)
            compare_ask_lag(compare, &lag, &behind, err) &&
            (behind == NULL ||
             err_set(err, ERR_TEMPORARY, 0,
-                    "the job hasn't read all of '%s'[%" PRId32 "], and these events could undo a "
-                    "repair. " STOP_STEPS,
+                    "the job hasn't read all of '%s'[%" PRId32
+                    "], and the unread events could later overwrite the repaired rows. " STOP_STEPS,
                     behind->topic, behind->partition));
 }
 

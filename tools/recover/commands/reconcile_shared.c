@@ -406,13 +406,15 @@ static bool refuse_untold(const struct survey *survey, size_t untold, bool is_do
 {
     const struct config *config = survey->config;
 
-    return err_set(err, ERR_DECISION, 0,
-                   "cannot determine how far %zu input partitions were copied (see above).%s Find "
-                   "each partition's last copied record, set the offsets of group '%s' to just "
-                   "after those records (kafka-consumer-groups --reset-offsets), then: %s. But for "
-                   "a topic that was deleted and recreated, use the command forget instead",
-                   untold, is_done ? "" : " First do the others: add --yes.", config->group_id,
-                   advice_command("reconcile --yes").text);
+    return err_set(
+        err, ERR_DECISION, 0,
+        "cannot determine how far %zu input partitions were copied (see above).%s Find the last "
+        "copied record of each undetermined partition. Set the offset of group '%s' to that "
+        "record's offset plus 1 (kafka-consumer-groups --reset-offsets). Then run: %s. If a topic "
+        "was deleted and recreated, use the command forget instead",
+        untold,
+        is_done ? "" : " First run this command with --yes, which fixes the other partitions.",
+        config->group_id, advice_command("reconcile --yes").text);
 }
 
 /* A lost ledger loses nothing here. */

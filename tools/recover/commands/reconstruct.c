@@ -43,11 +43,11 @@ bool reconstruct_check_lost(const struct survey *survey, struct err *err)
     const char *path = survey->view.path;
 
     if (access(path, F_OK) == 0 && survey->config->ledger_topic != NULL) {
-        return err_set(
-            err, ERR_USAGE, 0,
-            "the job has a ledger, here or in ledger.topic: start the job. To recreate the ledger "
-            "anyway, set ledger.topic to a topic that isn't there yet, and move %s away",
-            survey->config->ledger_path);
+        return err_set(err, ERR_USAGE, 0,
+                       "the job still has a ledger, in a file or in Kafka (ledger.topic), so you "
+                       "can just start the job. To recreate the ledger anyway, set ledger.topic to "
+                       "a topic that doesn't exist yet, and move the file %s away",
+                       survey->config->ledger_path);
     }
     if (access(path, F_OK) == 0) {
         char *away = ledger_file_advise_away(path);
@@ -263,10 +263,10 @@ static bool check_inputs(struct reconstruct *it, struct err *err)
                 it->definition.partitioner != PARTITIONER_SAME) {
                 return err_set(
                     err, ERR_DECISION, 0,
-                    "the group's offsets don't show where the job began in '%s'[%d]: which records "
-                    "its last batch lacks can't be proved. Set input.start = earliest, and try "
-                    "again: then no record is lost or duplicated, but the job may send some "
-                    "records from before its original start",
+                    "the job's position in '%s'[%d] can't be proved, because the consumer group's "
+                    "offsets don't show at which offset the job began. Set input.start = earliest, "
+                    "and try again. Then no record is lost or duplicated, but the job may also "
+                    "send some records from before the offset at which it first began",
                     source->topic, (int)source->partition);
             }
             input->next = start < source->lowest ? start : source->lowest;

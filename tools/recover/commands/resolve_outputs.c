@@ -161,12 +161,13 @@ static bool on_left(void *arg, struct survey_partition *partition,
         return false;
     }
     if (!known || record.batch > batch->number) {
-        return err_set(err, ERR_DECISION, 0,
-                       "'%s'[%d] offset %" PRId64 " is of batch %" PRId64
-                       ", but this ledger has no record of sending it: another process has worked "
-                       "on the job; run %s first",
-                       partition->topic, (int)partition->partition, message->offset, record.batch,
-                       advice_command("reconcile").text);
+        return err_set(
+            err, ERR_DECISION, 0,
+            "the output '%s'[%d] has a record at offset %" PRId64 " from batch %" PRId64
+            ", but this ledger doesn't know that the record was sent. So this ledger is outdated, "
+            "or another process has run the job with another ledger. First run: %s",
+            partition->topic, (int)partition->partition, message->offset, record.batch,
+            advice_command("reconcile").text);
     }
     range = batch->is_staged ? 0 : batch_find_range(batch, record.topic, record.partition);
     if (range >= 0 && record.batch == batch->number) {

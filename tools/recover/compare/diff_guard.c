@@ -177,8 +177,9 @@ void diff_guard_finish(const struct diff_guard *guard, const struct diff *diff,
     if (lost > SMALL_LOSS_ROWS && lost > kept && !diff->is_right_source) {
         guard_withhold_all(table);
         err_set(&table->err, ERR_DECISION, 0,
-                "not repaired, since it would lose %" PRId64 " of its %" PRId64 " rows. Check "
-                "source.database. If Debezium reads %s, repair this table once with --force",
+                "not repaired, since the repair would delete %" PRId64 " of the table's %" PRId64
+                " rows. Check that source.database names the right server. If Debezium really "
+                "reads %s, repair only this table (--table) once with --force",
                 lost, lost + kept, diff->source.name);
     } else if (diff->is_unproven_server && table->candidates.count > 0) {
         guard_withhold_all(table);
@@ -203,10 +204,10 @@ void diff_guard_finish(const struct diff_guard *guard, const struct diff *diff,
                 guard->insert_refusal);
     } else if (diff_total(table->withheld) > 0) {
         err_set(&table->err, ERR_TEMPORARY, 0,
-                "the source has rows that are newer than all events, so their events may be under "
-                "way. Inserts, deletes and updates of unique columns must wait. Try again when the "
-                "connector has sent a later change. If you know that it has caught up, repair "
-                "once with --force");
+                "the source has rows that are newer than all events in Kafka, so Debezium may be "
+                "behind. Therefore repair leaves out inserts, deletes, and updates of unique "
+                "columns. Try again when Debezium has sent a later change. If you are sure that "
+                "Debezium has caught up, repair once with --force, which also allows mass deletes");
     }
 }
 

@@ -46,7 +46,9 @@ bool diff_check_job_lock(struct diff *diff, struct err *err)
 {
     return diff->job_lock == NULL || postgres_run(diff->job_lock, mem_text("SELECT 1"), err) ||
            err_set(err, ERR_FAILED, 0,
-                   "the session that kept the job from starting has ended. Run repair again");
+                   "repair has lost the PostgreSQL session whose lock kept the job from starting, "
+                   "so repair can't continue safely. Make sure that the job is stopped, and run "
+                   "repair again");
 }
 
 /* The transaction that has last changed one of the job's rows; 0 = it has none. */
@@ -90,12 +92,13 @@ bool diff_check_writers(struct diff *diff, struct err *err)
             return false;
         }
         if (is_newer) {
-            return err_set(err, ERR_DECISION, 0,
-                           "a row of %s differs, and was written after the job's last batch. If "
-                           "the application has moved to the copy, a repair would undo its writes. "
-                           "If a person or an earlier repair wrote the row, change any row in the "
-                           "source, let the job copy that change, stop the job, and repair again",
-                           table->sql_names[IN_COPY]);
+            return err_set(
+                err, ERR_DECISION, 0,
+                "a row of %s differs from the source, and was written after the job's last batch, "
+                "so not by the job. If an application now writes to the copy, don't repair: that "
+                "would undo its writes. If a person or an earlier repair wrote the row, change any "
+                "row in the source, let the job copy that change, stop the job, and repair again",
+                table->sql_names[IN_COPY]);
         }
     }
     return true;

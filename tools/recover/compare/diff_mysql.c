@@ -58,7 +58,8 @@ static bool my_source_ask_facts(struct diff *diff, struct err *err)
                              strncmp(facts->identity, identity, SERVER_TEXT_SIZE - 1) != 0)) {
         mysql_client_disconnect(client);
         return err_set(err, ERR_TEMPORARY, 0,
-                       "the address now leads to another server than it did at the start. Try "
+                       "the address in source.database now leads to another server than at the "
+                       "start of this command, perhaps because of a proxy or a failover. Try "
                        "again, with an address that leads to one server only");
     }
     snprintf(facts->identity, SERVER_TEXT_SIZE, "%s", identity);

@@ -79,8 +79,9 @@ static bool piece_finish(struct diff *diff, void (*take)(void *, size_t), void *
     }
     return err->kind == ERR_CONTENT &&
            err_set(err, ERR_DECISION, 0,
-                   "PostgreSQL can't read one of its values, such as February 30 or invalid JSON. "
-                   "The log of the copy's server shows which");
+                   "PostgreSQL can't read a value that the table has in MySQL or MariaDB, such as "
+                   "the date February 30 or invalid JSON. To find the value, read the log of the "
+                   "copy's PostgreSQL server. Then correct the value in the source");
 }
 
 /* ---- all rows ---- */
@@ -344,10 +345,12 @@ static bool lookup_find(struct lookup *lookup, struct diff *diff, const struct d
          piece_finish(diff, finding_take, &finding, err);
     buffer_deinit(&where);
     buffer_deinit(&outputs);
-    return ok && (!finding.has_key_twice ||
-                  err_set(err, ERR_DECISION, 0,
-                          "two of its keys are spellings of one UUID, so the copy has one row for "
-                          "both. Give that column the type text in the copy"));
+    return ok &&
+           (!finding.has_key_twice ||
+            err_set(err, ERR_DECISION, 0,
+                    "two keys in the source table are different spellings of one UUID. "
+                    "PostgreSQL's type uuid treats the two keys as equal, so the copy has only one "
+                    "row for both. Change the type of that key column to text in the copy"));
 }
 
 bool diff_mysql_look_up(struct diff *diff, const struct diff_table *table, enum table_side side,

@@ -64,7 +64,9 @@ static bool repair_txn_write_rows(struct repair_txn *txn, enum repair_op op, siz
     for (size_t done = 0, size = count; done < count;) {
         if (clock_monotonic_ms() - txn->locked_ms > TXN_MS_MAX) {
             return err_set(err, ERR_TEMPORARY, 0,
-                           "the servers are too slow to write a row within two seconds");
+                           "the source or the copy answers too slowly: repair couldn't write a row "
+                           "within two seconds after it had locked the copy's table. Try again "
+                           "when the databases have less load");
         }
         size = size < count - done ? size : count - done;
         if (repair_write(&copy, txn->position, op, &txn->rows[done], size, &why)) {

@@ -59,11 +59,12 @@ bool shared_retry(struct survey *survey, struct err *err)
     struct wanting wanting = {.survey = survey};
 
     if (survey->config->database == NULL) {
-        return err_set(err, ERR_DECISION, 0,
-                       "several processes share this job, and a retry moves no offset, so the job "
-                       "could not determine whether the retry was committed. Let a separate job "
-                       "read the dead-letter topic. Or, if only this job reads the input, send the "
-                       "dead letters to the input topic again");
+        return err_set(
+            err, ERR_DECISION, 0,
+            "retry doesn't work if several processes share a job that has no output.database: "
+            "after a crash, the job could not determine whether the retry was committed. Let a "
+            "separate job read the dead-letter topic. Or, if only this job reads the input topic, "
+            "send the dead letters to the input topic again");
     }
     if (!survey_ask_shared(survey, err) ||
         (survey->shared.has_tables && !wanting_choose(&wanting, false, err))) {
@@ -131,11 +132,10 @@ bool shared_forget(struct survey *survey, struct shared_offsets *offsets, struct
         return err_set(err, ERR_USAGE, 0, "the job has never read a topic '%s'", topic);
     }
     if (partitions->count == 0) {
-        return err_set(
-            err, ERR_DECISION, 0,
-            "there is no topic '%s' in input.topics, or on the brokers. Name it or create "
-            "it first, then try again",
-            topic);
+        return err_set(err, ERR_DECISION, 0,
+                       "the topic '%s' isn't in input.topics, or doesn't exist on the brokers. Add "
+                       "the topic to input.topics, or create the topic; then try again",
+                       topic);
     }
     if (!rows_are_old(survey, survey_topic_id(&partitions->items[0]))) {
         return true;
