@@ -12,7 +12,7 @@ from members import SHARED
 from service import Service
 from sql_case import encoded
 
-WITH_COSTS = ["0.4", "0.5", "0.6", "0.7", "0.8"]
+WITH_COSTS = ["0.4", "0.5", "0.6", "0.7", "0.8", "0.9"]
 OLD_ROWS, PARTITIONS, EVENTS = 20000, 40, 120
 
 # The trigger fires at the end of each batch's transaction.

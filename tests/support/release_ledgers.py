@@ -104,9 +104,10 @@ CASES = {
     "0.6": SINCE_0_6,
     "0.7": SINCE_0_6,
     "0.8": SINCE_0_8,
+    "0.9": SINCE_0_8,
 }
 # These have the cases of release_tables.py and release_values.py, too.
-WITH_TABLES = ["0.3", "0.4", "0.5", "0.6", "0.7", "0.8"]
+WITH_TABLES = ["0.3", "0.4", "0.5", "0.6", "0.7", "0.8", "0.9"]
 
 
 def clusters(release):

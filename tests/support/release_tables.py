@@ -107,6 +107,11 @@ def table_cases(release):
     return SINCE_0_6 if release in ("0.6", "0.7") else TABLE_CASES
 
 
+def is_strict(release):
+    """Since 0.9, a job is told from the start what TableJob.upgrade() tells an older one."""
+    return tuple(map(int, release.split("."))) >= (0, 9)
+
+
 def undo_upgrade(service, sql):
     """Takes back the schema's step 30, and runs `sql`. The next program then runs ledger/upgrade.c."""
     service.close_ledger()
@@ -118,7 +123,7 @@ def undo_upgrade(service, sql):
 class TableJob:
     """The job `name`, or its twin. `dump`: its database's tables, if they aren't new."""
 
-    def __init__(self, name, folder, topics, postgres, twin=False, dump=None):
+    def __init__(self, release, name, folder, topics, postgres, twin=False, dump=None):
         self.name, self.case, self.topics = name, TABLE_CASES[name], topics
         job = f"{name}-twin" if twin else name
         self.tables = [f"{name}-orders", f"{name}-log"]
@@ -127,11 +132,18 @@ class TableJob:
             "job.name": job, "bootstrap.servers": topics.bootstrap, "input.topics": ",".join(self.tables),
             "error.topic": self.error, "batch.interval.ms": 200, **self.case.settings})
         settings = self.service.settings
+
+        def named(sql):
+            return (re.sub(r"(?i)(kafka_key text)\)", r"\1, op text)", sql) if is_strict(release) else sql).replace("NAME", name)
         if self.case.sql:
-            (self.service.folder / "pipeline.sql").write_text(self.case.sql.replace("NAME", name))
+            (self.service.folder / "pipeline.sql").write_text(named(self.case.sql))
             settings["pipeline.sql"] = "pipeline.sql"
         if self.case.sql != TO_DATABASE:
             settings["output.table"] = "{topic}"
+        if self.case.sql != TO_DATABASE and is_strict(release):
+            left_out = [f"log.$.{field}" for field in ("shop", "price", "paid", "local", "grid", "doc", "raw")]
+            left_out += [] if self.case.in_database else ["orders.$.local", "orders.$.raw"]
+            settings["output.table.exclude"] = ", ".join(f"{name}-{field}" for field in left_out)
         if self.case.has_pages:
             settings.update(with_pages(job))
         if self.case.refuses:
@@ -139,7 +151,7 @@ class TableJob:
         if self.case.in_database:
             role = f"{job}-{uuid.uuid4().hex[:8]}"      # each release has a job of this name
             self.database = postgres.create(role)
-            self.database.run(dump or IN_DATABASE.replace("NAME", name))
+            self.database.run(dump or named(IN_DATABASE))
             self.database.run(GRANTS.format(role=role).replace("NAME", name))
             if "group.share" in settings:   # the release creates its tables; today's program may only use them
                 self.database.run(f'GRANT {SHARED_RIGHTS if dump else "CREATE ON SCHEMA public"} TO "{role}"')
@@ -206,7 +218,7 @@ class TableJob:
 
 
 def with_defaults(whole):
-    """For a null from SQL in `paid`, the releases wrote the column's default. Today's program writes NULL."""
+    """For a null from SQL in `paid`, releases before 0.9 wrote the column's default. Today's program writes NULL."""
     return {table: sorted(re.sub(r"^((?:[^\t]*\t){3})\\N", r"\1f", line) for line in rows) if table.endswith("-orders") else rows
             for table, rows in whole.items()}
 
@@ -218,9 +230,10 @@ def dump_of(database):
     return "".join(line for line in text.splitlines(True) if not line.startswith(("\\restrict", "\\unrestrict")))
 
 
-def run_table_case(name, folder, twins_folder, topics, postgres):
+def run_table_case(release, name, folder, twins_folder, topics, postgres):
     """What make_ledgers does. Returns the job's service."""
-    job, twin = TableJob(name, folder, topics, postgres), TableJob(name, twins_folder, topics, postgres, twin=True)
+    job = TableJob(release, name, folder, topics, postgres)
+    twin = TableJob(release, name, twins_folder, topics, postgres, twin=True)
     topics("create_topics", topics={topic: {"partitions": 1} for topic in (*job.tables, job.error, twin.error)})
     job.feed(LOTS[0])
     job.until_end()
@@ -240,8 +253,8 @@ def run_table_case(name, folder, twins_folder, topics, postgres):
     return job.service
 
 
-def left_table_job(name, folder, topics, postgres):
+def left_table_job(release, name, folder, topics, postgres):
     """What the test does: the job as the release has left it, and what its tables must come to."""
     own = pathlib.Path(folder) / name
     dump = (own / "database.sql").read_text(encoding="utf-8") if TABLE_CASES[name].in_database else None
-    return TableJob(name, folder, topics, postgres, dump=dump), json.loads((own / "whole.json").read_text())
+    return TableJob(release, name, folder, topics, postgres, dump=dump), json.loads((own / "whole.json").read_text())

@@ -108,7 +108,13 @@ class ValuesJob:
                 f"{' STRICT' * column.startswith('strict-')};\n")
 
     def fill(self, lot, pairs):
-        """pairs: (table, field)"""
+        """pairs: (table, field). Bytes for a column of text need an entry, which holds for all of the table's records."""
+        self.run(lot, [pair for pair in pairs if pair[1] != "bytes"])
+        self.service.settings["output.table.types"] = ", ".join(
+            f"{table}.v:string" for table, (_, column) in self.tables.items() if column.lower().removeprefix("strict-") == "text")
+        self.run(lot, [pair for pair in pairs if pair[1] == "bytes"])
+
+    def run(self, lot, pairs):
         self.topics("produce", records=[
             {"topic": table, "partition": 0, "key": connect_record(field, PRIMARY_KEYS[self.tables[table][0]]),
              "value": connect_record(field, ["field", "lot", "v"], lot=lot)}
@@ -127,7 +133,7 @@ def fill_values(place, folder, topics, postgres):
     """What make_ledgers does. Returns the job's service."""
     job = ValuesJob(place, folder, topics, postgres)
     topics("create_topics", topics={topic: {"partitions": 1} for topic in (*job.tables, f"{place}-error")})
-    job.fill(1, itertools.product(job.tables, FIELDS))
+    job.fill(1, [*itertools.product(job.tables, FIELDS)])
     if job.database:
         job.dump.write_text(dump_of(job.database), encoding="utf-8")
     job.service.close()

@@ -9,7 +9,7 @@ from orders import is_bad
 from recover import recover
 from release_costs import COST_CASES, WITH_COSTS, costs_of
 from release_ledgers import ARCHIVES, CASES, FIRST, SECOND, WITH_TABLES, Left, assert_partly_delivered
-from release_tables import TO_DATABASE, left_table_job, table_cases, with_defaults
+from release_tables import TO_DATABASE, is_strict, left_table_job, table_cases, with_defaults
 from release_values import COLUMNS, ValuesJob, changes_on_purpose
 from shared_sql import lose_ledger
 
@@ -71,11 +71,12 @@ def test_each_record_is_there_once(left_by, release, name):
                                            for name in chosen(table_cases(release))])
 def test_tables_become_what_the_release_would_have_made_of_them(left_by, postgres, release, name):
     left = left_by(release)
-    job, whole = left_table_job(name, left.folder / "jobs", left.at["here"], postgres)
+    job, whole = left_table_job(release, name, left.folder / "jobs", left.at["here"], postgres)
     if job.case.loses_ledger:
         lose_ledger(job.service)
     job.upgrade()
-    assert (with_defaults(job.whole()) if job.case.sql == TO_DATABASE else job.whole()) == whole, job.service.log_tail()
+    had_defaults = job.case.sql == TO_DATABASE and not is_strict(release)
+    assert (with_defaults(job.whole()) if had_defaults else job.whole()) == whole, job.service.log_tail()
     job.service.close_ledger()
     answer = recover("verify", job.service.ledger)
     assert answer.code == 0, answer
@@ -87,12 +88,7 @@ def test_each_type_of_field_goes_on_in_the_form_that_the_release_has_stored(left
     job = ValuesJob(place, left.folder / "jobs", left.at["here"], postgres)
     before = job.stored()
     assert len(before) > 5 * len(job.tables)
-    pairs = [(table, field) for (table, _), (field, _, _) in before.items()]
-    job.fill(2, [pair for pair in pairs if pair[1] != "bytes"])
-    # Bytes for a column of text need an entry, which holds for all of the table's records.
-    job.service.settings["output.table.types"] = ", ".join(
-        f"{table}.v:string" for table, (_, column) in job.tables.items() if column.lower().removeprefix("strict-") == "text")
-    job.fill(2, [pair for pair in pairs if pair[1] == "bytes"])
+    job.fill(2, [(table, field) for (table, _), (field, _, _) in before.items()])
     after, changed = job.stored(), {}
     for (table, key), (field, _, value) in before.items():
         if after[table, key][1:] != (2, value):
