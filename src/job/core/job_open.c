@@ -29,11 +29,9 @@
 static void plan_ahead(void *arg)
 {
     struct job *job = arg;
-    /* With a backlog, a pipeline's next batch is planned already. Then ask for the one after it. */
-    bool plans_soon = job->active.plan.is_staged ? job->next.plan.range_count > 0
-                                                 : job->planner.tick.interval_ms == 0;
 
-    if (plans_soon) {
+    /* A pipeline asks earlier (stage_next.c). */
+    if (!job->active.plan.is_staged && job->planner.tick.interval_ms == 0) {
         plan_ends_ask(&job->planner);
     }
 }

@@ -79,6 +79,7 @@ void stage_plan_next(struct job *job)
         planner->tick = next->tick_before;
         return;
     }
+    plan_ends_ask(planner); /* for the batch after that: the answer comes during the delivery */
     if (job->staging != NULL) {
         next_take_epochs(job);
     }
@@ -170,5 +171,5 @@ void stage_begin_next(struct job *job)
     plan_adopt(&job->planner, plan);
     job->staging = staging_new(job);
     job->staging->is_read_ahead = true;
-    plan_ends_renew(&job->planner); /* for the batch after this one */
+    plan_ends_renew(&job->planner); /* the delivery may have taken long */
 }
