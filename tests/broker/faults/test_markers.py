@@ -15,7 +15,7 @@ from recover import finish, follow, recover, refuse_to_run, refused, run_to_end
 from service import wait_until
 from shared_sql import POD, Crew, lose_ledger, set_offsets
 
-MAY_BE_COMMITTED = "its records may be committed"
+MAY_BE_COMMITTED = "Its producer may have committed it"
 MODE = {"delivery.mode": "transactional", "producer.transaction.timeout.ms": 300_000}
 
 

@@ -139,7 +139,7 @@ def test_after_the_file_was_deleted_the_printed_command_lets_the_line_work(reade
     reader.send(20)
     reader.run()
     (reader.folder / f"{reader.name}.db").unlink()
-    reader.paste(reader.run(code=77).split("your command again: ")[1])
+    reader.paste(reader.run(code=77).split("then repeat yours: ")[1])
     reader.run()
     assert reader.ids() == list(range(20))
 
@@ -151,7 +151,7 @@ def test_two_people_get_all_rows_whichever_advice_the_second_follows(reader, tmp
     owner, reader.folder = reader.folder, tmp_path
     refusal = reader.run(code=77)
     if takes_over:
-        reader.paste(refusal.split("your command again: ")[1])
+        reader.paste(refusal.split("then repeat yours: ")[1])
         reader.run()
         owner, reader.folder = reader.folder, owner
         refusal = reader.run(code=77)
