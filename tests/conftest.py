@@ -42,6 +42,7 @@ _numbers = itertools.count(1)
 #   leaders that move            crash/test_cluster.py
 #   kills at any moment          crash/test_kills.py, crash/test_sharing.py
 #   a real Debezium              broker/tables/test_debezium.py, crash/test_debezium_kills.py
+#   accidents                    crash/test_accidents.py, broker/recover/test_recover_loss.py
 #   compare and repair           broker/recover/test_recover_compare.py, broker/recover/test_recover_repair.py
 collect_ignore = [] if FULL else [f"{name}.py" for name in (
     "broker/faults/test_attack_broker", "broker/faults/test_attack_chaos", "broker/faults/test_brokers_change",
@@ -54,7 +55,7 @@ collect_ignore = [] if FULL else [f"{name}.py" for name in (
     "broker/operation/test_archive", "broker/operation/test_grafana",
     "broker/operation/test_kubernetes", "broker/operation/test_kubernetes_api", "broker/operation/test_lag_seconds",
     "broker/operation/test_package", "broker/operation/test_readme_installed",
-    "broker/recover/test_recover_guest", "broker/tables/test_database_cost",
+    "broker/recover/test_recover_accidents", "broker/recover/test_recover_guest", "broker/tables/test_database_cost",
     "broker/tables/test_debezium_partitions", "broker/tables/test_debezium_procedures",
     "broker/tables/test_extensions", "broker/tables/test_large_batches", "broker/tables/test_mysql_guide",
     "broker/tables/test_random_keys", "broker/tables/test_shared_backlog", "broker/tables/test_without_sql",
