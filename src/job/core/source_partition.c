@@ -27,6 +27,7 @@
 
 /* Bytes that librdkafka keeps for a message beside its key and value. */
 enum { MESSAGE_COST = 400 };
+enum { DROP_MAX = 256 };
 
 /* ── making and freeing ──────────────────────────────────────────────────────────────────────── */
 
@@ -125,9 +126,22 @@ void source_partition_assigned(struct source_partition *partition, int64_t next,
     partition->waiting = partition->is_paused = false;
 }
 
+/* librdkafka would keep what it has fetched until the partition is read again. */
+static void drop_fetched(const struct source_partition *partition)
+{
+    rd_kafka_message_t *messages[DROP_MAX];
+    ssize_t count = DROP_MAX;
+
+    while (partition->queue != NULL && count == DROP_MAX) {
+        count = rd_kafka_consume_batch_queue(partition->queue, 0, messages, DROP_MAX);
+        source_partition_drop(messages, count > 0 ? (size_t)count : 0);
+    }
+}
+
 void source_partition_unassigned(struct source_partition *partition)
 {
     drop_kept(partition);
+    drop_fetched(partition);
     partition->position_stale = true;
     partition->assigned = false;
 }
