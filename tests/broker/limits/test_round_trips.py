@@ -113,7 +113,7 @@ def test_requests_to_a_distant_output_grow_as_far_as_it_accepts_them(new_job, pe
     assert job.service.run("--until-end") == 0, job.service.log_tail()
     assert bool(lost.hits) == (stored_as == "producer")
     assert all(produced(request) in map(produced, others.hits) for request in lost.hits)
-    assert "too large" not in job.service.log_tail().lower()
+    assert max(request.size for request in lost.hits + others.hits) <= 1025 * KIB      # max.message.bytes
     job.assert_exactly_once(45_000)
 
 
