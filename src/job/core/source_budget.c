@@ -18,6 +18,7 @@
 #include "base/clock.h"
 #include "base/log.h"
 #include "base/mem.h"
+#include "base/mem_watch.h"
 #include "kafka/client_conf.h"
 
 #include <assert.h>
@@ -203,9 +204,8 @@ static bool source_add_to_factor(struct source *source, const struct source_part
     return room(source) != room_before;
 }
 
-/* The kernel would end the process without a word. The need is only known to be at most so large,
- * so the job tries. */
-static void name_large_record(struct source *source, const struct source_partition *partition)
+/* The need is only known to be at most so large, so the job tries. */
+static void watch_large_record(struct source *source, const struct source_partition *partition)
 {
     const int64_t bytes = partition->largest_bytes;
     const int64_t usual = source->config->memory_max_bytes;
@@ -219,11 +219,18 @@ static void name_large_record(struct source *source, const struct source_partiti
            bytes * (config_kind(source->config)->stages_batches ? STAGE_COPIES : MIRROR_COPIES);
     limit = mem_limit();
     if (need > limit) {
-        log_warning("record %s[%d]:%" PRId64 " has %" PRId64 " MiB, and the process may take only "
-                    "%" PRId64 " MiB. If the kernel kills the process, nothing is lost: raise the "
-                    "memory limit of its container or service to %" PRId64 " MiB",
-                    partition->topic, (int)partition->partition, partition->largest_offset,
-                    bytes >> 20, limit >> 20, (need + usual) >> 20);
+        char *record = mem_print("record %s[%d]:%" PRId64 " has %" PRId64 " MiB", partition->topic,
+                                 (int)partition->partition, partition->largest_offset, bytes >> 20);
+        char *message = mem_print("%s, and the job needs more than the %" PRId64 " MiB of memory "
+                                  "that it may take. Nothing is lost: raise the memory limit of "
+                                  "its container or service to %" PRId64 " MiB",
+                                  record, limit >> 20, (need + usual) >> 20);
+
+        log_info("%s: the job may need up to %" PRId64 " MiB of memory", record,
+                 (need + usual) >> 20);
+        mem_watch(limit, message);
+        free(message);
+        free(record);
     }
 }
 
@@ -234,7 +241,7 @@ bool source_budget_taken(struct source *source, struct source_partition *partiti
     if (partition->taken_count == 0) {
         return true;
     }
-    name_large_record(source, partition);
+    watch_large_record(source, partition);
     is_resized = source->factor != NULL && source_add_to_factor(source, partition);
     source->record_bytes +=
         (partition->taken_bytes / (int64_t)partition->taken_count - source->record_bytes) / 4;

@@ -187,17 +187,40 @@ def test_one_record_batch_of_400_mb_fills_a_table_within_a_pod(new_case, topics,
     assert database.rows("SELECT count(*), max(id), min(length(text)) FROM t") == [(100_000, 99_999, 4000)]
 
 
-def test_a_record_that_may_exceed_the_control_group_is_named_with_a_limit_that_holds_it(new_case, topics, database):
+def test_a_record_that_would_exceed_the_control_group_stops_the_job_with_a_limit_that_holds_it(new_case, topics, database):
     database.run("CREATE TABLE t (id int PRIMARY KEY, text text)")
     job = new_case({"in": 1}, **{"output.database": database.address, "output.table": "t", "output.table.key": "value",
                                  "output.create.topics": "true"})
     send(topics.bootstrap, *job.inputs, "zstd-java", numbered(1, 10) + numbered(1, 40 * MIB, first=1) + numbered(1, 10, first=2))
     with MemoryLimit(128 * MIB) as limit:
         job.service.start("--until-end", ready=False, under=limit.under)
-        job.service.wait(RUN_S_MAX)
-    mib, = re.findall(r"-in\[0\]:1 has 40 MiB, and the process may take only 128 MiB.* to (\d+) MiB", job.service.log_tail())
+        assert job.service.wait(RUN_S_MAX) == 78, job.service.log_tail()
+    mib, = re.findall(r"-in\[0\]:1 has 40 MiB, and the job needs more than the 128 MiB.* to (\d+) MiB", job.service.log_tail())
     relay_within(job, int(mib) * MIB, beside=0)
     assert database.rows("SELECT id, length(text) FROM t ORDER BY 1") == [(0, 10), (1, 40 * MIB), (2, 10)]
+
+
+@in_full_size
+@pytest.mark.parametrize("kind", ["mirror", "sql", "ledger", "postgres"])
+def test_no_size_of_a_record_leaves_the_end_to_the_kernel(new_case, topics, database, kind):
+    database.run("CREATE TABLE t (id int, text text)")
+    settings = {"mirror": {}, "sql": {"sql": "INSERT INTO output (value) SELECT value FROM batch WHERE value ->> 'id' = 0"},
+                "ledger": {"output.table": "t", "output.create.tables": "true"},
+                "postgres": {"output.table": "t", "output.database": database.address}}[kind]
+    ends = {}
+    for mib in (6, 10, 14, 20, 28, 44, 60):
+        for shape, record in (("text", numbered(1, mib * MIB)), ("list", [(None, b'{"id":0,"text":[%s0]}' % (b"0," * (mib * MIB // 2)))])):
+            job = new_case({"in": 1}, **settings)
+            topics("create_topics", topics={f"{job.name}-{topic}": {"partitions": 1, "configs": {"max.message.bytes": 100 * MIB}}
+                                            for topic in ("out", "error")})
+            send(topics.bootstrap, *job.inputs, "zstd-java", record)
+            with MemoryLimit(128 * MIB) as limit:
+                for _ in range(2):      # the second start may find the batch in the ledger
+                    job.service.start("--until-end", ready=False, under=limit.under)
+                    ends.setdefault((shape, mib), []).append(job.service.wait(RUN_S_MAX))
+    print(ends)
+    assert ends["text", 6] == [0, 0]
+    assert {code for codes in ends.values() for code in codes} <= {0, 78}, ends
 
 
 @pytest.mark.parametrize("codec, records", [("zstd-java", lambda: numbered(1, 200 * MIB)),
