@@ -3,14 +3,15 @@
  * again. Nothing is lost by either, as the next start recovers from a stop at any instruction.
  *
  * This is for work whose need is only known to be at most so large. Other processes in the group
- * aren't counted. Main thread. */
+ * aren't counted. Any thread. */
 #ifndef MEM_WATCH_H
 #define MEM_WATCH_H
 
 #include <stdint.h>
 
-/* The first call starts a thread that watches from then on. `message` is copied, and replaces that
- * of an earlier call. Without /proc or a thread, the end is left to the kernel. */
-void mem_watch(int64_t limit_bytes, const char *message);
+/* Because of `cause`, the process may soon take up to need_bytes. If its group has less, that is
+ * logged, and a thread watches for the next minute. The message names the cause with the largest
+ * need. On a machine with swap, or without /proc or a thread, the end is left to the kernel. */
+void mem_watch(int64_t need_bytes, const char *cause);
 
 #endif

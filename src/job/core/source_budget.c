@@ -205,33 +205,23 @@ static bool source_add_to_factor(struct source *source, const struct source_part
 }
 
 /* The need is only known to be at most so large, so the job tries. */
-static void watch_large_record(struct source *source, const struct source_partition *partition)
+static void watch_large_record(const struct source *source, struct source_partition *partition)
 {
     const int64_t bytes = partition->largest_bytes;
-    const int64_t usual = source->config->memory_max_bytes;
-    int64_t need, limit;
+    int64_t usual, copies;
+    char *cause;
 
-    if (bytes <= LARGEST_RECORD_BYTES || bytes <= source->largest_bytes) {
+    partition->largest_bytes = 0;
+    if (bytes <= LARGEST_RECORD_BYTES) {
         return;
     }
-    source->largest_bytes = bytes;
-    need = usual +
-           bytes * (config_kind(source->config)->stages_batches ? STAGE_COPIES : MIRROR_COPIES);
-    limit = mem_limit();
-    if (need > limit) {
-        char *record = mem_print("record %s[%d]:%" PRId64 " has %" PRId64 " MiB", partition->topic,
-                                 (int)partition->partition, partition->largest_offset, bytes >> 20);
-        char *message = mem_print("%s, and the job needs more than the %" PRId64 " MiB of memory "
-                                  "that it may take. Nothing is lost: raise the memory limit of "
-                                  "its container or service to %" PRId64 " MiB",
-                                  record, limit >> 20, (need + usual) >> 20);
-
-        log_info("%s: the job may need up to %" PRId64 " MiB of memory", record,
-                 (need + usual) >> 20);
-        mem_watch(limit, message);
-        free(message);
-        free(record);
-    }
+    usual = source->config->memory_max_bytes *
+            memory_factor_for(source->factor, MEMORY_FOR_SEND_WINDOW);
+    copies = config_kind(source->config)->stages_batches ? STAGE_COPIES : MIRROR_COPIES;
+    cause = mem_print("record %s[%d]:%" PRId64 " has %" PRId64 " MiB", partition->topic,
+                      (int)partition->partition, partition->largest_offset, bytes >> 20);
+    mem_watch(usual + copies * bytes, cause);
+    free(cause);
 }
 
 bool source_budget_taken(struct source *source, struct source_partition *partition, struct err *err)

@@ -62,7 +62,6 @@ struct source {
     int64_t queue_bytes_peak;     /* the most that one has held lately; decays over some batches */
     int64_t recent_peak;          /* the most that one has held since the peak was last lowered, */
     int64_t recent_bytes;         /* … and what all have given since then */
-    int64_t largest_bytes;        /* of a record that was held against the memory's limit */
     size_t waiting_count;         /* partitions that wait for memory */
     uint64_t last_turn;           /* the highest `turn` of a partition */
 };

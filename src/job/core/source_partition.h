@@ -42,7 +42,7 @@ struct source_partition {
     size_t kept_at, kept_count, kept_room;
     int64_t taken_bytes; /* what the last taking found in the queue, with librdkafka's own part */
     size_t taken_count;
-    int64_t largest_bytes, largest_offset; /* of its largest record so far */
+    int64_t largest_bytes, largest_offset; /* of the largest record lately taken */
 
     /* Offsets without records. They outlast an assignment, unless the next one begins elsewhere. */
     struct gaps gaps;   /* none lies below `next` after a source_take */
