@@ -49,12 +49,12 @@ struct err {
 };
 
 /* Fills `err` and returns false, so that a caller can write `return err_set(…)`. A text that is too
- * long loses its end. */
+ * long loses its end. `cold` keeps the code that leads here out of the pages that a job uses. */
 bool err_set(struct err *err, enum err_kind kind, int cause, const char *format, ...)
-    __attribute__((format(printf, 4, 5)));
+    __attribute__((cold, format(printf, 4, 5)));
 
 /* Puts the caller's words before the text: "words: text". Returns false. */
-bool err_wrap(struct err *err, const char *format, ...) __attribute__((format(printf, 2, 3)));
+bool err_wrap(struct err *err, const char *format, ...) __attribute__((cold, format(printf, 2, 3)));
 
 /* Of an error that would stop the job: only what has to do with this topic must stop. Returns
  * false. */
