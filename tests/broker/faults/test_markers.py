@@ -305,7 +305,8 @@ def test_shared_sql_sends_nothing_until_an_aborted_transaction_that_hangs_is_end
         job.service.close()
         job.service.start("--until-end")
         job.service.await_log(HANGING)
-        assert MAY_BE_COMMITTED not in job.service.log() and ends(job)["high"] == high, job.service.log_tail()
+        assert "records may be committed" not in job.service.log() and MAY_BE_COMMITTED not in job.service.log()
+        assert ends(job)["high"] == high, job.service.log_tail()
     abort_as_advised(job, 1)
     assert job.service.wait() == 0, job.service.log_tail()
     wait_until(lambda: ends(job)["stable"] == ends(job)["high"])
@@ -368,7 +369,7 @@ def test_a_new_pod_stops_at_a_committed_transaction_that_hangs_and_says_to_save_
     lose_ledger(job.service)
     job.service.settings["producer.transaction.timeout.ms"] = 4000
     job.until_end(77)
-    assert MAY_BE_COMMITTED in job.service.log(), job.service.log_tail()
+    assert "its records may be committed" in job.service.log(), job.service.log_tail()
     abort_as_advised(job, 1)
     lose_ledger(job.service)
     job.until_end()
