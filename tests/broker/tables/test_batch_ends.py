@@ -99,10 +99,10 @@ def comparison(topics, own_topics, postgres, tmp_path, name, draw):
 @pytest.mark.parametrize("rule", RULES if FULL else ["replace", "merge", "mark"])
 def test_tables_that_follow_topics_do_not_depend_on_batch_ends(comparison, rule):
     settings = RULES[rule]
-    has_version = "output.table.version" in settings
+    needs_key = rule in ("version", "first")
     refuses_soft = {"ignore", "mark"} & set(settings.values())
     comparison.feed({name: table for name, table in TABLES.items()
-                     if (table.keys or not has_version) and not (refuses_soft and "kafka_deleted" in table.columns)},
+                     if (table.keys or not needs_key) and not (refuses_soft and "kafka_deleted" in table.columns)},
                     Records.add_change)
     outcome = comparison.assert_same({"output.table": "{table}", "output.table.key": "key", **settings})
     assert outcome["refused"] and outcome["public.log"]
