@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <pthread.h>
 #include <signal.h>
+#include <time.h>
 
 enum { COUNT_MAX = 16 };
 
@@ -45,4 +46,14 @@ bool threads_try(unsigned count)
         pthread_join(threads[i], NULL);
     }
     return failed == 0;
+}
+
+void threads_condition_init(pthread_cond_t *condition)
+{
+    pthread_condattr_t monotonic;
+
+    pthread_condattr_init(&monotonic);
+    pthread_condattr_setclock(&monotonic, CLOCK_MONOTONIC);
+    pthread_cond_init(condition, &monotonic);
+    pthread_condattr_destroy(&monotonic);
 }

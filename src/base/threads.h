@@ -12,6 +12,10 @@
 int threads_start(pthread_t *thread, const pthread_attr_t *attributes, void *(*run)(void *),
                   void *arg);
 
+/* As pthread_cond_init, for time-outs by CLOCK_MONOTONIC. The portable archive's glibc has no
+ * pthread_cond_clockwait. */
+void threads_condition_init(pthread_cond_t *condition);
+
 /* Makes `count` threads at once, which end again. For libraries that don't report a refused thread.
  * False: a limit forbids it. */
 bool threads_try(unsigned count);

@@ -59,7 +59,7 @@ struct member {
 
 /* `lock` guards all of them. It is never held while a token is got. */
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
-static pthread_cond_t changed = PTHREAD_COND_INITIALIZER;
+static pthread_cond_t changed; /* while the thread runs */
 static struct login logins[SIDES];
 static struct member *members;
 static size_t member_count;
@@ -262,7 +262,7 @@ static void *run(void *arg)
         if (due_ms <= clock_monotonic_ms()) {
             renew_token(side);
         } else {
-            pthread_cond_clockwait(&changed, &lock, CLOCK_MONOTONIC, &due);
+            pthread_cond_timedwait(&changed, &lock, &due);
         }
     }
     return NULL;
@@ -291,6 +291,7 @@ bool login_begin(const struct config *config, enum side side, login_listener *li
     if (!is_running) {
         pthread_t thread;
 
+        threads_condition_init(&changed);
         failed = threads_start(&thread, NULL, run, NULL);
         is_running = failed == 0;
         if (is_running) {
