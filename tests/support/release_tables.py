@@ -223,6 +223,13 @@ def with_defaults(whole):
             for table, rows in whole.items()}
 
 
+def with_null_note(whole):
+    """Record 11 has "note": null. Releases before 0.9 wrote the column's default. Today's program writes NULL."""
+    return {table: rows if table == "refused" else
+            sorted(line.replace("\tnone\t", "\t\\N\t") if "1969-12-31" in line else line for line in rows)
+            for table, rows in whole.items()}
+
+
 def dump_of(database):
     """Without psql's own commands, which differ between its versions."""
     text = subprocess.run([postgres_program("pg_dump"), "--no-owner", "--no-privileges", database.address],
