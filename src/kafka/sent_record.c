@@ -11,11 +11,12 @@ enum {
 };
 
 /* Its bytes count twice if the input message has them. The request has a copy of a small record,
- * and a codec makes one of any. An answer is freed only with the last of its records. */
+ * and a codec makes one of any. An answer is freed only with the last of its records. Its
+ * headers count once more, as librdkafka copies them into a list. */
 static uint64_t cost_of(size_t key_size, size_t value_size, const rd_kafka_headers_t *headers,
                         bool keeps_input)
 {
-    uint64_t bytes = key_size + value_size + OWN_HEADER_BYTES;
+    uint64_t bytes, header_bytes = 0;
     const char *name;
     const void *value;
     size_t size;
@@ -23,9 +24,10 @@ static uint64_t cost_of(size_t key_size, size_t value_size, const rd_kafka_heade
     for (size_t i = 0;
          headers != NULL && rd_kafka_header_get_all(headers, i, &name, &value, &size) == 0; i++) {
         /* A report has ours among them: sent_record_give hands over one list. */
-        bytes += strcmp(name, PROVENANCE_HEADER) == 0 ? 0 : strlen(name) + size;
+        header_bytes += strcmp(name, PROVENANCE_HEADER) == 0 ? 0 : strlen(name) + size;
     }
-    return OUTPUT_COST + bytes + (keeps_input ? INPUT_COST + bytes : 0);
+    bytes = key_size + value_size + header_bytes + OWN_HEADER_BYTES;
+    return OUTPUT_COST + bytes + (keeps_input ? INPUT_COST + bytes + header_bytes : 0);
 }
 
 /* What librdkafka gives back with an acknowledgement: the cookie, with two notes in its lowest
