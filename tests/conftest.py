@@ -91,7 +91,8 @@ def broker(kafka):
 
 @pytest.fixture(scope="session")
 def second_kafka():
-    with Kafka(proxied=True) as kafka, Proxy([kafka]) as proxy:
+    # With a short session a busy machine fences the broker, which then skips markers (KAFKA-20734).
+    with Kafka(proxied=True, broker_session_timeout_ms=9000) as kafka, Proxy([kafka]) as proxy:
         yield kafka, proxy
 
 
@@ -183,10 +184,20 @@ def new_case(topics, tmp_path, name):
 
 
 @pytest.fixture(scope="session")
-def postgres():
+def postgres_server():
     # Each minute, autovacuum visits the databases of all tests that have ended.
     with Postgres(autovacuum="on" if SOAK else "off") as running:
         yield running
+
+
+@pytest.fixture(scope="module")
+def postgres(postgres_server):
+    """The run's PostgreSQL. Its files may be in memory, which the databases of --full would fill."""
+    yield postgres_server
+    if FULL:
+        admin = postgres_server.admin
+        for name, in admin.rows("SELECT datname FROM pg_database WHERE NOT datistemplate AND datname <> current_database()"):
+            admin.run('DROP DATABASE "%s" WITH (FORCE)' % name.replace('"', '""'))
 
 
 @pytest.fixture
