@@ -47,13 +47,14 @@ def test_a_record_set_aside_reaches_its_error_topic_after_a_kill(new_job, topics
     job.feed(BAD)
     topics("produce", records=[{"topic": topic, "partition": 0, "key": None, "headers": [],
                                 "value": None, "timestamp": int(time.time() * 1000) + DAY_MS}])
-    job.feed(200, first=1000)
+    job.feed(2000, first=1000)      # as long as it lingers: the batch's end would send it
+    job.tally()                     # a first one takes seconds on a busy machine
     job.service.start(delay_us=10_000)
     in_doubt_with(job, BAD + 100)
     assert fetch_all(topics, error) == []
     job.service.start("--until-end")
     assert job.service.wait() == 0, job.service.log_tail()
-    job.assert_exactly_once(BAD + 200, absent=[[topic, 0, BAD]])
+    job.assert_exactly_once(BAD + 2000, absent=[[topic, 0, BAD]])
     assert len(fetch_all(topics, error)) == 1
 
 
