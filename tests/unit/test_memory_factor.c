@@ -49,8 +49,7 @@ static void a_distant_backlog_gets_larger_responses_and_batches(void **)
 
     job_take(&job, FAST_MIB_S / 4, 100);
     assert_int_equal(responses(&job), MAX);
-    assert_int_equal(memory_factor_for(&job.factor, MEMORY_FOR_SENT_BATCHES), 2);
-    assert_int_equal(memory_factor_for(&job.factor, MEMORY_FOR_BATCHES), 1);
+    assert_int_equal(memory_factor_for(&job.factor, MEMORY_FOR_BATCHES), 4);
 }
 
 static void one_partition_that_only_round_trips_hold_gets_more(void **)

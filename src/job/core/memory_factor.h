@@ -12,8 +12,7 @@
 /* Each use has a fixed part of the memory. Its value is the size of the whole memory, in round
  * trips' worth of records, at which that part doesn't hold the rate. */
 enum memory_use {
-    MEMORY_FOR_BATCHES = 32,      /* a staged batch has a ninth, and its plan takes a round trip */
-    MEMORY_FOR_SENT_BATCHES = 64, /* … and the outputs take several more */
+    MEMORY_FOR_BATCHES = 128,     /* a staged batch has a ninth; round trips lie between two */
     MEMORY_FOR_RESPONSES = 256,   /* one partition's part of a response has a 96th */
     MEMORY_FOR_SEND_WINDOW = 512, /* it has a half; brokers work less for large requests */
 };

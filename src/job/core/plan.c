@@ -104,7 +104,7 @@ struct rate_split plan_split(const struct planner *planner, const struct rate_es
     };
 
     if (split.records_max_yields) { /* between two batches nothing is sent for some round trips */
-        split.records_max *= memory_factor_for(&planner->reader->memory, MEMORY_FOR_SENT_BATCHES);
+        split.records_max *= memory_factor_for(&planner->reader->memory, MEMORY_FOR_BATCHES);
     }
     split_limit_records(&split, planner->records_max);
     split_limit_records(&split, planner->run_records_max);

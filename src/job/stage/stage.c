@@ -70,7 +70,9 @@ bool stage_open(struct job *job, struct err *err)
         !ledger_ran_idle(runtime->ledger, &ran_idle, err)) {
         return false;
     }
-    mem_keep_longer();
+    if (runtime->config->output_table == NULL) { /* with rows, the peak is too near to its limit */
+        mem_keep_longer();
+    }
     stage_size_first(job);
     job->planner.quiet_ms = ran_idle ? -1 : runtime->clock_began_ms;
     return stage_retry_open(job, err);

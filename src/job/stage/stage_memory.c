@@ -50,14 +50,9 @@ int64_t stage_sort_bytes(const struct job *job)
 
 static int stage_factor(const struct job *job)
 {
-    const struct config *config = job->runtime.config;
-    const bool waits = pipeline_sends(job->pipeline) || job->delivery.transaction != NULL;
-
-    if (config_row_is_set(config, "batch.max.bytes")) {
-        return 1;
-    }
-    return memory_factor_for(&job->reader.memory,
-                             waits ? MEMORY_FOR_SENT_BATCHES : MEMORY_FOR_BATCHES);
+    return config_row_is_set(job->runtime.config, "batch.max.bytes")
+               ? 1
+               : memory_factor_for(&job->reader.memory, MEMORY_FOR_BATCHES);
 }
 
 /* SQL may send much for each batch, however small. So only a control group lowers its limit. */
