@@ -8,7 +8,8 @@ sql                     SQL that passes every record
 postgres                rows for a PostgreSQL nearby
 franz                   franz/, with a transaction for each poll
 
-A proxy holds the broker's answers to the job for the delay. Records are JSON of 400 bytes, with lz4.
+A proxy holds the broker's answers to the job for the delay. With a delay of 0 there is none: on a busy machine, the
+proxy alone takes milliseconds. Records are JSON of 400 bytes, with lz4.
 
 rate      A backlog, timed from the job's start to its exit. The jobs take turns, after a warm-up. The CPU
           times of job, broker and proxy, and the idle time in the middle of the run, show what holds the rate.
@@ -91,6 +92,7 @@ class Bench:
     def job(self, case: Case, source: str, count: int, *options: str) -> Generator[tuple[list[str], str, pathlib.Path]]:
         """Its command, its new output, and its folder."""
         self.far.round_trip_s = case.delay_ms / 1000
+        bootstrap = self.kafka.proxied_bootstrap if case.delay_ms else self.kafka.bootstrap
         output = self.new_topic(case.partitions)
         self.database.run(f"CREATE TABLE {output} (id bigint, items text, kafka_timestamp timestamptz); CHECKPOINT")
         with tempfile.TemporaryDirectory(dir=self.asked.folder) as name:
@@ -99,11 +101,11 @@ class Bench:
                    "sql": [f"output.topic={output}", "pipeline.sql=all.sql"],
                    "postgres": [f"output.table={output}", f"output.database={self.database.address}"]}
             pathlib.Path(name, "job.conf").write_text("\n".join([
-                f"job.name={output}", f"bootstrap.servers={self.kafka.proxied_bootstrap}", f"input.topics={source}",
+                f"job.name={output}", f"bootstrap.servers={bootstrap}", f"input.topics={source}",
                 "batch.interval.ms=0", *own.get(case.job, [f"output.topic={output}"])]))
             command = [str(self.build.resolve() / "oncesinkd"), *(f"--set={each}" for each in self.asked.set), *options, "job.conf"]
             if case.job == "franz":
-                command = [str(cache_dir() / "franz_loop"), self.kafka.proxied_bootstrap, source, output, str(count), "0"]
+                command = [str(cache_dir() / "franz_loop"), bootstrap, source, output, str(count), "0"]
             yield command, output, pathlib.Path(name)
         self.database.run(f"DROP TABLE {output}")
         self.topics("delete_topics", topics=[output])
