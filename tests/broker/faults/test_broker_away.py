@@ -1,6 +1,7 @@
 """The broker dies, restarts, stays away: the service goes on by itself, and nothing is lost or
 doubled. On a broker of its own, because the others' would be gone too."""
 
+import signal
 import time
 
 import pytest
@@ -16,14 +17,21 @@ def job(broker, new_job):
 
 
 def in_mid_batch(job):
-    """Starts the service; returns when its first batch, some 4 s long, has part of its output."""
+    """Starts the service; returns when its first batch, some 4 s long, has part of its output.
+
+    The service stands still while the output is counted: on a busy machine that takes longer than the batch."""
     job.feed(COUNT)
     job.service.start(delay_us=300)
-    deadline = time.monotonic() + 120
-    while not (job.service.in_doubt() and job.tally()["records"] > 500):
-        assert time.monotonic() < deadline, job.service.log_tail()
-        time.sleep(0.01)
-    assert job.tally()["records"] < COUNT
+    deadline, records = time.monotonic() + 120, 0
+    while not (records > 500 and job.service.in_doubt()):
+        assert time.monotonic() < deadline and records < COUNT, job.service.log_tail()
+        time.sleep(0.1)
+        job.service.signal(signal.SIGSTOP)
+        try:
+            records = job.tally()["records"]
+        finally:
+            job.service.signal(signal.SIGCONT)
+    assert records < COUNT
 
 
 def goes_on(job, pid):
