@@ -37,30 +37,8 @@ jvm_options.append(SHORT_LIVED)
 
 _numbers = itertools.count(1)
 
-# CI leaves these out, to save time. Most are about costs, deployments, or servers that are slow or move.
-# It has other tests for some of their subjects:
-#   leaders that move            crash/test_cluster.py
-#   kills at any moment          crash/test_kills.py, crash/test_sharing.py
-#   a real Debezium              broker/tables/test_debezium.py, crash/test_debezium_kills.py
-#   accidents                    crash/test_accidents.py, broker/recover/test_recover_loss.py
-#   compare and repair           broker/recover/test_recover_compare.py, broker/recover/test_recover_repair.py
-collect_ignore = [] if FULL else [f"{name}.py" for name in (
-    "broker/faults/test_attack_broker", "broker/faults/test_attack_chaos", "broker/faults/test_brokers_change",
-    "broker/faults/test_coordinator_moves", "broker/faults/test_leader_moves", "broker/faults/test_log_ends",
-    "broker/faults/test_read_timeouts", "broker/faults/test_slow_line", "broker/faults/test_speculation",
-    "broker/groups/test_idle_marks", "broker/limits/test_fetch_duration", "broker/limits/test_fetch_wait",
-    "broker/limits/test_footprint", "broker/limits/test_memory",
-    "broker/limits/test_requests", "broker/limits/test_round_trips", "broker/limits/test_slow_sink",
-    "broker/limits/test_threads", "broker/operation/test_alerts",
-    "broker/operation/test_archive", "broker/operation/test_grafana",
-    "broker/operation/test_kubernetes", "broker/operation/test_kubernetes_api", "broker/operation/test_lag_seconds",
-    "broker/operation/test_package", "broker/operation/test_readme_installed",
-    "broker/recover/test_recover_accidents", "broker/recover/test_recover_guest", "broker/tables/test_database_cost",
-    "broker/tables/test_debezium_partitions", "broker/tables/test_debezium_procedures",
-    "broker/tables/test_extensions", "broker/tables/test_large_batches", "broker/tables/test_mysql_guide",
-    "broker/tables/test_random_keys", "broker/tables/test_shared_backlog", "broker/tables/test_without_sql",
-    "broker/topics/test_many_topics", "crash/test_compare_load", "crash/test_far_cluster",
-    "crash/test_random_debezium", "crash/test_sharing_storm")]
+# CI leaves these out, so that it ends in time on a slow machine. tests/README.md says how they are chosen.
+collect_ignore = [] if FULL else pathlib.Path(__file__).with_name("full_only.txt").read_text().split()
 
 
 def pytest_configure(config):

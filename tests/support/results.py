@@ -27,8 +27,8 @@ CACHE = pathlib.Path(os.environ.get("XDG_CACHE_HOME") or pathlib.Path.home() / "
 RESULTS = CACHE / "results"
 MACHINE = "the machine"     # its name among the paths of a snapshot
 
-# tools/test acts on a test only through the command and the variables.
-AROUND = r"tests/(\w+/)?README\.md|CONTRIBUTING\.md|\.(ci|github)/.*|tools/test|tests/cli/.*\.bats"
+# tools/test acts on a test only through the command and the variables. Only CI reads full_only.txt.
+AROUND = r"tests/(\w+/)?README\.md|tests/full_only\.txt|CONTRIBUTING\.md|\.(ci|github)/.*|tools/test|tests/cli/.*\.bats"
 UNREAD = {
     "all": r"",
     "model": r"(?!tests/model/).*",
