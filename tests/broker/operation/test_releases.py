@@ -16,6 +16,12 @@ from shared_sql import lose_ledger
 SHARED_IN_CI = ["shared-copy-after-lost", "shared-sql-after-lost", "shared-refused-after-lost", "shared-rows-before-kept"]
 
 
+def releases(every):
+    """CI has the first and the last two."""
+    every = list(every)
+    return every if FULL else [every[0], *every[-2:]]
+
+
 def chosen(names):
     return [name for name in names if FULL or name in SHARED_IN_CI or not name.startswith("shared-")]
 
@@ -36,7 +42,7 @@ def left_by(peer, tmp_path_factory):
         last.close()
 
 
-@pytest.mark.parametrize("release, name", [(release, name) for release, cases in CASES.items() for name in chosen(cases)])
+@pytest.mark.parametrize("release, name", [(release, name) for release in releases(CASES) for name in chosen(CASES[release])])
 def test_each_record_is_there_once(left_by, release, name):
     case, left = CASES[release][name], left_by(release)
     job = left.job(name)
@@ -67,7 +73,7 @@ def test_each_record_is_there_once(left_by, release, name):
     assert answer.code == 0, answer
 
 
-@pytest.mark.parametrize("release, name", [(release, name) for release in WITH_TABLES
+@pytest.mark.parametrize("release, name", [(release, name) for release in releases(WITH_TABLES)
                                            for name in chosen(table_cases(release))])
 def test_tables_become_what_the_release_would_have_made_of_them(left_by, postgres, release, name):
     left = left_by(release)
@@ -84,7 +90,7 @@ def test_tables_become_what_the_release_would_have_made_of_them(left_by, postgre
     assert answer.code == 0, answer
 
 
-@pytest.mark.parametrize("release, place", [(release, place) for release in WITH_TABLES for place in COLUMNS])
+@pytest.mark.parametrize("release, place", [(release, place) for release in releases(WITH_TABLES) for place in COLUMNS])
 def test_each_type_of_field_goes_on_in_the_form_that_the_release_has_stored(left_by, postgres, release, place):
     left = left_by(release, "values")
     job = ValuesJob(place, left.folder / "jobs", left.at["here"], postgres)
